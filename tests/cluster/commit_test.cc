@@ -86,6 +86,23 @@ TEST_F(CommitTest, APutThatOwnersHaveTakenAndReplacedCountsAsRepeated) {
   EXPECT_TRUE(std::get<PutResult>(answers.front()).was_repeated) << "else its mount takes the machine for replayed";
 }
 
+TEST_F(CommitTest, AnOwnerDoesNotDenyAWriteThatArrivesAgainDuringItsOwnPut) {
+  Row row;
+  add_version(row, version("theirs"), {NodeId{2}, 1});
+  const WriteRows write{VolumeId{2}, "p", {{"k", row}}, false, {}, /*exclusive=*/true};
+  receive(NodeId{2}, 50, write);
+  ASSERT_EQ(stored(), row);
+  put("k", row, {version("mine")}, {.exclusive = true});
+  ASSERT_TRUE(answers.empty());
+  // The ids decide which of two puts goes first. With all of them, the sender must hear that its write is here.
+  for (std::uint64_t id = 50; id < 70; ++id) {
+    sent.clear();
+    receive(NodeId{2}, id, write);
+    const auto reply = next<WriteRowsReply>(0);
+    EXPECT_TRUE(reply && std::get<WriteRowsReply>(reply->body).is_taken()) << id;
+  }
+}
+
 TEST_F(CommitTest, AnOwnerConfirmsBlocksAndRowAfterOneSync) {
   store_base();
   receive_commit();

@@ -19,6 +19,13 @@ bool lacks_base(const Core& core, const BlockKey& key, const SharedBytes& bytes_
   const auto patch = BlockPatch::parse(*bytes_of_patch);
   return patch && !core.has_block(patch->base_of(key)) && !core.has_block(key);
 }
+
+bool has_taken(Core& core, const WriteRows& write) {
+  return std::ranges::all_of(write.rows, [&](const auto& one) {
+    const auto stored = core.row({write.volume, write.partition_key, one.first});
+    return stored && merge(*stored, one.second) == *stored;
+  });
+}
 }  // namespace
 
 Digest128 digest_of(const RowPage& page) {
@@ -70,7 +77,8 @@ bool Replica::is_kept_out(std::uint64_t origin, const Message& message, const Wr
   const ReturnTo to{message.from, message.id};
   std::vector<RowKey> keys;
   for (const auto& [sort_key, state] : write.rows) keys.push_back({write.volume, write.partition_key, sort_key});
-  if (const auto other = claims_.of(keys)) {
+  // A write may arrive twice. If only a claim answered the second one, its sender would think that nobody has it.
+  if (const auto other = claims_.of(keys); other && !has_taken(core_, write)) {
     if (!outranks({message.from, message.id}, {core_.config.self, *other})) {
       reply(origin, to, WriteRowsReply{{}, true});
       return true;
