@@ -117,6 +117,7 @@ Task<Result<Unit>> Renames::rename(Ends ends, RenameFlags flags, Caller caller) 
     auto done = co_await rename_locked(ends, flags, caller);
     if (!done) co_return pass(std::move(done));
     if (*done) co_return Unit{};
+    if (ends.linking) ends.linking->old_pointer.file_id = file_id(shared_.client.next_event());
   }
 }
 
@@ -300,12 +301,14 @@ Task<Result<bool>> Renames::remove_old_name(Ends ends) {
 
 /// Says under the old name where the file is, whatever is there now: a mender takes that to the new name.
 Task<Result<bool>> Renames::leave_to_menders(Ends ends) {
-  // Another program may have removed or replaced this call's first pointer, and dropped its link. A second one would
-  // bring the name back without a link.
-  if (const auto body = ends.linking ? shared_.rows.known(ends.to.at) : nullptr;
-      body && body->view.has_link(ends.linking->new_pointer.file_id) &&
-      !body->view.has_link(ends.linking->old_pointer.file_id))
-    ends.linking.reset();
+  if (ends.linking) {  // this is the second put of a pointer
+    auto& pointer = ends.linking->old_pointer;
+    const auto first = pointer;
+    pointer.file_id = file_id(shared_.client.next_event());
+    auto added = co_await add_link(shared_.rows, pointer, ends.from.at);
+    give_back(added ? first : pointer);
+    if (!added) co_return pass(std::move(added));
+  }
   auto removal = this->removal(ends);
   // If this call has taken an earlier marker back, the moved version is here again. It may be so as a new file, which
   // menders leave. No other call of this mount can have put it: this one has the row's lock.

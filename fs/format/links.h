@@ -8,6 +8,7 @@
 // Invariants:
 //  - a program puts a link before its pointer, and removes it after its pointer;
 //  - a pointer never moves: a rename makes a new one;
+//  - a call that tries again makes a new pointer too, since others may have ended the first one and drop its link;
 //  - each new link comes with a new version of the body, which survives the removal of all other names.
 #pragma once
 

@@ -59,6 +59,25 @@ TEST_F(LinkRaces, TheFirstNameStaysIfAMenderTakesTheFileToItsBodyFirst) {
   are_one({"f", "to/g"});
 }
 
+TEST_F(LinkRaces, APointerThatIsPutAgainOutlastsTheRemovalOfItsFirstLink) {
+  before_put(2, [&] {  // the pointer is refused, and the body cannot be taken back
+    MUST(cluster.wait(rows.put_row(body().directory, edit_of_body("one,two,"))));
+    make_private(b, "f");
+    cut(c);
+    // An owner may show a refused pointer for a while. A host that replaces it then drops its link.
+    const auto seen = row(body());
+    for (const auto& [dot, link] : seen->view.links) {
+      if (link.place.second == "f") MUST(cluster.wait(drop_link(rows, {body(), link.id})));
+    }
+  });
+  MUST(ln(a, "f", "to/g"));
+  ASSERT_FALSE(cluster.before_name);
+  heal();
+  are_one({"f", "to/g"});
+  MUST(a.rm("to/g"));
+  all_have({{"f", "one,two,"}});
+}
+
 TEST_F(LinkRaces, HalfOfAMoveIsNotTakenForARemoval) {
   cut(b);
   MUST(b.mv("f", "to/h"));
