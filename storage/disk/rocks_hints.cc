@@ -18,6 +18,7 @@ Result<void> RocksHints::visit_hints(HintKind kind, NodeId target, std::uint64_t
     lowered = floors_lowered_;
     if (const auto at = floors_.find({kind, target}); at != floors_.end()) floor = at->second;
   }
+  if (floor == UINT64_MAX) return {};  // a journal asks for its blocks in each tick
   const Bytes end = hint_order_key(kind, target, UINT64_MAX) + '\0';
   const rocksdb::Slice upper = slice(end);
   auto options = iteration();

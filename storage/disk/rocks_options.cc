@@ -94,11 +94,13 @@ rocksdb::ColumnFamilyOptions family_options(std::size_t family, const std::share
       o.compression = rocksdb::kLZ4Compression;
     }
   }
-  if (family == kRows || family == kHints) {
-    // Each new file is looked for several times before it is there.
+  if (family == kRows || family == kHints || family == kBlocks) {
+    // Each new file and block is looked for several times before it is there.
     o.memtable_whole_key_filtering = true;
     o.memtable_prefix_bloom_size_ratio = 0.01;
   }
+  // A hint follows the last one for its host, which saves the search for its place.
+  if (family == kHints) o.memtable_insert_with_hint_prefix_extractor.reset(rocksdb::NewFixedPrefixTransform(9));
   if (family == kSums) {
     // Each write changes some of the same few entries. They are updated in place, not kept until the next flush,
     // and found by a hash of the whole key. Only the start reads them all.
