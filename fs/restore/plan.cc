@@ -332,7 +332,13 @@ Task<Result<RestorePlan>> Planner::run() {
     list_for_copy();
     co_return std::move(out_);
   }
-  for_all_names(wanted.top, [this](const Wanted& one) { wanted_ids_.insert(one.id()); });
+  std::size_t most_steps = 0;
+  for_all_names(wanted.top, [&](const Wanted& one) {
+    wanted_ids_.insert(one.id());
+    most_steps += one.is_directory() ? 3 : 1;  // its name, its rights and its time
+  });
+  // A list that grows has two copies for a moment. Unused room costs no memory.
+  out_.steps.reserve(most_steps);
   const Spot top{.removes = call.is_exact(), .now = WantedRef(&wanted.top).get()};
   auto done = co_await bring_directory(top, wanted.top);
   for (const auto& file : linked_) {
