@@ -199,7 +199,8 @@ Task<Result<NameChanges::Made>> NameChanges::put_own_rows(Located located, Direc
   std::vector<Task<Result<Unit>>> puts;
   if (again) {
     auto place = again->place.place;
-    made.back = std::max(version.hlc, Hlc{place.life.changed.value + 1});
+    // A mender takes a later marker under the name for a new removal, and a marker may have a clock that is far ahead.
+    made.back = std::max({version.hlc, Hlc{place.life.changed.value + 1}, located.row->row.latest()});
     place.life = {*made.back, 0, false};
     puts.push_back(shared_.rows.put_place(made.id, std::move(again->place), std::move(place)));
   }

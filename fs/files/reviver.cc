@@ -175,7 +175,7 @@ Task<Result<Unit>> Reviver::put_directory(RowId at, DirectoryId id, DirectoryAtt
     const auto moved = place.moves.empty() ? Hlc{} : place.moves.back().clock;
     const auto latest = std::max({shared_.client.next_hlc(), place.life.changed, moved});
     if (is_elsewhere) place.add({Hlc{latest.value + 1}, at.directory, at.name});
-    place.life = {Hlc{latest.value + 2}, 0, false};
+    place.life = {std::max(Hlc{latest.value + 2}, there->row->row.latest()), 0, false};  // as mkdir(2) does
     auto noted = co_await rows.put_place_over_known(id, std::move(*known), std::move(place));
     if (!noted) co_return pass(std::move(noted));
     if (!*noted) co_return changed_since_plan();

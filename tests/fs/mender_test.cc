@@ -16,19 +16,23 @@ namespace {
 
 class Mending : public Hosts {
  protected:
-  /// Tells the mender of the rows that have changed, until it has nothing left to do.
+  /// Tells the mender of the rows that have changed, and lets it work for a second. Returns false if it is idle.
+  bool mend_for_a_second() {
+    Batch batch;
+    for (const auto& [key, row] : cluster.rows(2)) {
+      if (daemon.rows.get(key) != row) batch.rows.emplace_back(key, row);
+    }
+    EXPECT_TRUE(daemon.save(batch, *mender));
+    if (mender->idle()) return false;
+    cluster.advance_ms(1000);
+    mender->tick();
+    cluster.run();
+    return true;
+  }
   void mend() {
     constexpr int kMostSeconds = 30;
     for (int second = 0; second < kMostSeconds; ++second) {
-      Batch batch;
-      for (const auto& [key, row] : cluster.rows(2)) {
-        if (daemon.rows.get(key) != row) batch.rows.emplace_back(key, row);
-      }
-      MUST(daemon.save(batch, *mender));
-      if (mender->idle()) return;
-      cluster.advance_ms(1000);
-      mender->tick();
-      cluster.run();
+      if (!mend_for_a_second()) return;
     }
     FAIL() << "mending has no end";
   }
@@ -191,6 +195,23 @@ TEST_F(Mending, ProgramsMoveADirectoryWhoseNameIsPutAnew) {
     everywhere(to + "/f", "text");
   }
   agree({"e", "to"});
+}
+
+TEST_F(Mending, AFolderThatComesBackOutlastsARemovalWithAFarClock) {
+  constexpr std::int64_t kYearMs = 365 * 86'400'000LL;
+  for (const std::string name : {"made", "restored"}) {
+    a.client.skew_ms = kYearMs;
+    MUST(a.mkdir(name));
+    later();
+    const auto id = row(root_directory(), name)->view.plain()->entry.directory_id;
+    MUST(b.rmdir(name));  // its marker is later than the name, and so a year ahead too
+    mend();
+    before_put(name == "made" ? 1 : 2, [this] { EXPECT_TRUE(mend_for_a_second()); });  // the name is next
+    MUST(name == "made" ? b.mkdir(name) : cluster.wait(b.fs.reviver().put_directory({root_directory(), name}, id, {})));
+    ASSERT_FALSE(cluster.before_name);
+    mend();
+  }
+  agree({"made", "restored"});
 }
 
 TEST_F(Mending, NorDoTheyTakeItForGone) {
