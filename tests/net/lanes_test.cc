@@ -157,7 +157,7 @@ TEST(ANewLane, DoesNotPassTheMessagesThatWaitAtASlowReceiver) {
   std::vector<std::uint64_t> ids;
   TestNode a{one, {one.member, two.member}};
   TestNode b{two, {one.member, two.member}, [&ids](TestNode& node, const Message& m) {
-               std::this_thread::sleep_for(std::chrono::milliseconds(2));
+               std::this_thread::sleep_for(std::chrono::milliseconds(2));  // tidy: allow sleep, a slow disk
                ids.push_back(m.id);
                node.transport->send({m.to, m.from, m.id, {}, 60'000, {}, WriteBlockReply{}});
              }};
