@@ -387,6 +387,10 @@ class Node {
   std::size_t incomplete() const;
   /// Whether blocks may be missing, until they have been compared with all other members.
   bool lacks_blocks() const;
+  /// Blocks that this roaming host lacks nevertheless, since the host that listed them could not read them. Has at most
+  /// kMostMissed; there may be more then.
+  std::vector<BlockKey> missed_blocks() const;
+  static constexpr std::size_t kMostMissed = 1000;
   /// Every member knows of all removals with a clock up to this one (horizon.h); 0 when a member's horizon is unknown.
   Hlc horizon() const;
   /// The time by this host's clock, or by most members' clocks when this one is far ahead of them (horizon.h).

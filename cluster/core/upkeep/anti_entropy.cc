@@ -83,6 +83,14 @@ CatchUp AntiEntropy::catch_up(std::int64_t since_ms) {
   return out;
 }
 
+std::vector<BlockKey> AntiEntropy::missed_blocks() const {
+  std::vector<BlockKey> out;
+  for (const auto& [key, where] : not_read_) {
+    if (core_.put_at(key) == 0) out.push_back(key);
+  }
+  return out;
+}
+
 void AntiEntropy::cannot_list(NodeId node, const Error& error) {
   if (error.code != Errc::kCorrupt && error.code != Errc::kIo) return;
   unlisted_ = Obstacle{node, error};
@@ -366,6 +374,10 @@ void AntiEntropy::end_pass() {
         core_.has_their_blocks(pass_->with);
         for (const auto node : pass_->with) taken_since_ms_[node] = pass_->began_ms;
       }
+      std::erase_if(not_read_, [this](const auto& entry) {
+        const auto [node, at_ms] = entry.second;
+        return core_.put_at(entry.first) != 0 || has_taken(node, at_ms + 1);
+      });
       started_ |= pass_->rows_alone;
       if (pass_->rows_alone && !pass_->with.empty()) {  // the blocks follow
         next_pass_ms_ = now_ms;

@@ -74,6 +74,8 @@ class AntiEntropy {
   bool has_taken(NodeId node, std::int64_t since_ms) const {
     return taken_since_ms_.contains(node) && taken_since_ms_.at(node) >= since_ms;
   }
+  /// See Node::missed_blocks.
+  std::vector<BlockKey> missed_blocks() const;
   /// Gives all data here to all owners in the head. Returns true once each of them has it; call it in each tick until
   /// then. Only passes that began after the first call for this head count.
   bool give_all();
@@ -253,6 +255,8 @@ class AntiEntropy {
   std::map<NodeId, std::int64_t> missed_ms_;       // until then the peer may have got blocks that this node did not
   std::optional<Obstacle> unlisted_;               // the last disk that could not list its items
   std::int64_t unlisted_ms_ = 0;
+  /// For missed_blocks(): who could not read the block, and when. A later pass that takes all from there ends that.
+  std::map<BlockKey, std::pair<NodeId, std::int64_t>> not_read_;
   std::int64_t went_without_ms_ = INT64_MIN;  // the last compare_all()
   std::int64_t ended_ms_ = 0;  // of the last pass
   std::int64_t next_pass_ms_ = 0;

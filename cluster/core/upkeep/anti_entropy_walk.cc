@@ -471,6 +471,9 @@ void AntiEntropy::row_fetched(const Exchange& exchange, const RowKey& key, const
 
 void AntiEntropy::block_fetched(const Exchange& exchange, const BlockKey& key, const BlockSender::Fetched& got) {
   peers_.at(got.from).fetching.erase(key);
+  const bool is_unreadable = got ? !got->bytes : got.error->code == Errc::kCorrupt;
+  if (is_unreadable && core_.roams() && (not_read_.size() < Node::kMostMissed || not_read_.contains(key)))
+    not_read_[key] = {got.from, core_.now.mono_ms};
   if (!end_exchange(exchange, got)) return;
   if (!got->bytes) return leave_over(got.from, false, true);  // it named the block, and has not got its bytes
   core_.count(&Counters::blocks_exchanged);

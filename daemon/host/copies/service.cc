@@ -138,8 +138,13 @@ CopyWord CopyService::word() const {
   for (const auto& [key, found] : watch_.findings()) {
     if (!found.is_missing() && flawed.size() < CopyWord::kMostNamed) flawed.insert(found.file.version.tree->file_id);
   }
+  const auto missed = node.missed_blocks();
+  for (const auto& key : missed) {
+    if (flawed.size() < CopyWord::kMostNamed && parts_.bug != cluster::PlantedBug::kCountDamaged)
+      flawed.insert(key.file_id);
+  }
   out.damaged.assign(flawed.begin(), flawed.end());
-  out.has_blocks = flawed.size() < CopyWord::kMostNamed;
+  out.has_blocks = flawed.size() < CopyWord::kMostNamed && missed.size() < cluster::Node::kMostMissed;
   return out;
 }
 
