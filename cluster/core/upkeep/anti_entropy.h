@@ -102,6 +102,10 @@ class AntiEntropy {
     std::deque<Bytes> fetch, give;  // keys of items
     ItemSum left_out;               // see `left_out_`
     std::size_t exchanges = 0;      // under way
+    void leave_out(const Item& item, bool is_here) {
+      left_out.add(item.digest);
+      is_here ? ++left_out.items : --left_out.items;
+    }
     bool has_backlog() const { return !fetch.empty() || !give.empty(); }
   };
   struct Peer {
@@ -278,6 +282,9 @@ class AntiEntropy {
   /// By partition and peer: how the sum of the blocks here exceeds the peer's, since one of the two is lean, or has
   /// superseded blocks. Without it, each pass would list all of their blocks again.
   std::map<std::uint16_t, std::map<NodeId, ItemSum>> left_out_;
+  /// The same for a partition that this node does not own, and keeps while too many owners are full. It stands only for
+  /// blocks that the peer alone has, so a peer with the expected sum has all that is here.
+  std::map<std::uint16_t, std::map<NodeId, ItemSum>> only_theirs_;
   /// Pass::spared of earlier passes, each with its Core::changes(). A full owner gets no blocks, so it lacks them
   /// still.
   std::map<NodeId, std::map<Shard, std::uint64_t>> still_spared_;

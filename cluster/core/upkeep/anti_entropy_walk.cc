@@ -68,7 +68,8 @@ bool AntiEntropy::go_on(NodeId node, Walk& walk) {
   if (walk.to_end) {
     // The sums said that something differs, here or there. Or it was changing just then.
     if (!walk.found) sums_.doubt(walk.place.first, walk.place.second);
-    if (is_equal_pass && walk.place.first == ItemKind::kBlock) left_out_[walk.place.second][node] = walk.left_out;
+    if (pass_->aim != Aim::kGiveAll && walk.place.first == ItemKind::kBlock)
+      (is_equal_pass ? left_out_ : only_theirs_)[walk.place.second][node] = walk.left_out;
     return false;
   }
   if (!walk.theirs) {
@@ -152,6 +153,7 @@ void AntiEntropy::sort_out(Walk& walk, const std::vector<Item>& here, const std:
   // One that is not here.
   const auto pass_by = [&] {
     walk.found = true;
+    if (pass_->aim == Aim::kSurrender) walk.leave_out(*there, /*is_here=*/false);
     if (!only_gives && !skips_absent && !leave_shed(walk, *there, /*is_here=*/false)) walk.fetch.push_back(there->key);
     ++there;
   };
@@ -190,15 +192,15 @@ bool AntiEntropy::leave_shed(Walk& walk, const Item& item, bool is_here) {
     if (!is_superseded) return false;
     superseded_.leave_out(*key);
   }
-  walk.left_out.add(item.digest);
-  is_here ? ++walk.left_out.items : --walk.left_out.items;
+  walk.leave_out(item, is_here);
   return true;
 }
 
 /// Returns the sum that `node` has if nothing is to be exchanged.
 PartitionSum AntiEntropy::expected_of(NodeId node, PartitionSum own) const {
-  const auto known = left_out_.find(own.partition);
-  if (own.kind == ItemKind::kRow || pass_->only_gives() || known == left_out_.end() || !known->second.contains(node))
+  const auto& all = pass_->only_gives() ? only_theirs_ : left_out_;
+  const auto known = all.find(own.partition);
+  if (own.kind == ItemKind::kRow || pass_->aim == Aim::kGiveAll || known == all.end() || !known->second.contains(node))
     return own;
   const auto sum = ItemSum{own.items, own.digest} - known->second.at(node);
   return {own.kind, own.partition, sum.items, sum.digest};
