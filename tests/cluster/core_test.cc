@@ -412,6 +412,16 @@ TEST_F(CoreTest, RowsOfAnyPartitionsAreHandedOverTogether) {
   EXPECT_EQ(disk.hint_count(NodeId{2}), 0u);
 }
 
+// An outbox passes on the states of two writers, and neither need have seen the other.
+TEST_F(CoreTest, TwoStatesOfOneRowInAHandOverAreMerged) {
+  Row first, second;
+  add_version(first, version("first"), {NodeId{2}, 1});
+  add_version(second, version("second"), {NodeId{3}, 1});
+  start();
+  receive(NodeId{2}, 77, HandOver{{{VolumeId{2}, "p", {{"k", first}}}, {VolumeId{2}, "p", {{"k", second}}}}});
+  EXPECT_EQ(disk.get({VolumeId{2}, "p", "k"}).value(), merge(first, second));
+}
+
 TEST_F(CoreTest, SomeBlocksAreHandedOverAtATimeAndRowsBehindThem) {
   for (std::uint64_t i = 1; i <= 20; ++i) hint_block("block " + std::to_string(i), i);
   hint_row("a", 21);

@@ -46,9 +46,13 @@ Result<void> merge_into_store(Core& core, VolumeId volume, const Bytes& partitio
       return tl::unexpected(stored.error());
     }
     core.observe(state);
-    Row merged = merge(FlooredRow{*stored, floor}, FlooredRow{state, {}}, core.dots.dates());
+    const auto earlier = std::find_if(batch.rows.rbegin(), batch.rows.rend(), [&key](const auto& one) {
+      return one.first.sort_key == key.sort_key && one.first == key;  // most rows of a batch share the rest
+    });
+    const Row& latest = earlier != batch.rows.rend() ? earlier->second : *stored;
+    Row merged = merge(FlooredRow{latest, floor}, FlooredRow{state, {}}, core.dots.dates());
     if (has_dot_clash(merged)) core.count(&Counters::dot_clashes);
-    if (merged != *stored) batch.rows.emplace_back(std::move(key), std::move(merged));
+    if (merged != latest) batch.rows.emplace_back(std::move(key), std::move(merged));
   }
   return {};
 }

@@ -67,6 +67,7 @@ Result<bool> has_all(const Core& core, const BlockSet& blocks);
 Digest128 digest_of(const RowPage& page);
 
 /// Merges `states` into the stored rows, without dead versions (reaper.h), and adds the rows that changed to `batch`.
+/// Where that has a state of the row already, the new one is merged into that.
 Result<void> merge_into_store(Core& core, VolumeId volume, const Bytes& partition_key,
                               const std::vector<std::pair<Bytes, Row>>& states, Batch& batch);
 
