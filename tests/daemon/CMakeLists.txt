@@ -9,7 +9,8 @@ target_sources(daemon_test PRIVATE cli/last_copies_test.cc host/endpoint_test.cc
 target_link_libraries(daemon_test PRIVATE kinfs_cli GTest::gtest_main)
 gtest_discover_tests(daemon_test PROPERTIES TIMEOUT 60)
 target_sources(daemon_test PRIVATE ../fs/fake_client.cc host/past/conflicts_test.cc host/past/linked_files_test.cc
-               host/past/pace_test.cc host/past/removed_folders_test.cc host/past/large_plans_test.cc)
+               host/past/pace_test.cc host/past/removed_folders_test.cc host/past/large_plans_test.cc
+               host/past/backup_names_test.cc)
 
 add_executable(forks_test host/past/forks_test.cc)
 target_link_libraries(forks_test PRIVATE kinfs_simulation GTest::gtest_main)

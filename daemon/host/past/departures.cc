@@ -86,9 +86,9 @@ bool is_passing(const std::string& name, const Version& old, const fs::Facts& fa
   const auto most_ns = !name.ends_with("-journal")                    ? kTemporaryNs
                        : fs::may_be_log(*fs::decode_entry(old.value)) ? kUnputNs
                                                                       : 0;
-  // A file that was moved to such a name may be the only one with its blocks.
+  // A file that was moved to such a name may be the only one with its blocks. So may a backup that was written since.
   if (looks_temporary(name) && life_ns + named_ms * fs::kMillisecondNs < most_ns &&
-      (facts.placed == Hlc{} || facts.is_backup))
+      (facts.placed == Hlc{} || (facts.is_backup && facts.placed == facts.self.hlc)))
     return true;
   // Editors write a new file and rename it at once. All that it ever held goes on under the new name.
   return heir.fate == fs::Fate::kMoved && facts.origin == fs::Facts::Origin::kNew && life_ns < kOneSaveNs;
