@@ -55,9 +55,10 @@ void Carrier::take(const Message& message, HandOver part) {
   if (!left_out) return replica_.refuse(origin, to, left_out.error());
   if (core_.bug(PlantedBug::kCarryInAnyOrder)) std::ranges::reverse(part.writes);
   Batch batch;
+  RowPositions positions;
   for (const auto& write : part.writes) {
     auto next = batch.rows.size();
-    const auto merged = merge_into_store(core_, write.volume, write.partition_key, write.rows, batch);
+    const auto merged = merge_into_store(core_, write.volume, write.partition_key, write.rows, batch, &positions);
     if (!merged) return replica_.refuse(origin, to, merged.error());
     core_.begin_hints_of_put();
     for (; next < batch.rows.size(); ++next) {

@@ -86,9 +86,10 @@ bool Relay::begin_step(std::uint64_t id, Part& part) {
   part.have = {core_.config.self};
   Batch batch;
   std::set<NodeId> owners;
+  RowPositions positions;
   for (auto i = part.begin; i < part.end; ++i) {
     const auto& write = part.writes[i];
-    const auto merged = merge_into_store(core_, write.volume, write.partition_key, write.rows, batch);
+    const auto merged = merge_into_store(core_, write.volume, write.partition_key, write.rows, batch, &positions);
     if (!merged) {
       fail(id, merged.error());
       return false;

@@ -36,7 +36,7 @@ Digest128 digest_of(const RowPage& page) {
 }
 
 Result<void> merge_into_store(Core& core, VolumeId volume, const Bytes& partition_key,
-                              const std::vector<std::pair<Bytes, Row>>& states, Batch& batch) {
+                              const std::vector<std::pair<Bytes, Row>>& states, Batch& batch, RowPositions* positions) {
   const auto floor = core.floor(shard_of(volume, partition_key));
   for (const auto& [sort_key, state] : states) {
     RowKey key{volume, partition_key, sort_key};
@@ -46,13 +46,13 @@ Result<void> merge_into_store(Core& core, VolumeId volume, const Bytes& partitio
       return tl::unexpected(stored.error());
     }
     core.observe(state);
-    const auto earlier = std::find_if(batch.rows.rbegin(), batch.rows.rend(), [&key](const auto& one) {
-      return one.first.sort_key == key.sort_key && one.first == key;  // most rows of a batch share the rest
-    });
-    const Row& latest = earlier != batch.rows.rend() ? earlier->second : *stored;
+    const bool is_in_batch = positions != nullptr && positions->contains(key);
+    const Row& latest = is_in_batch ? batch.rows[positions->at(key)].second : *stored;
     Row merged = merge(FlooredRow{latest, floor}, FlooredRow{state, {}}, core.dots.dates());
     if (has_dot_clash(merged)) core.count(&Counters::dot_clashes);
-    if (merged != latest) batch.rows.emplace_back(std::move(key), std::move(merged));
+    if (merged == latest) continue;
+    if (positions != nullptr) (*positions)[key] = batch.rows.size();
+    batch.rows.emplace_back(std::move(key), std::move(merged));
   }
   return {};
 }
@@ -152,8 +152,9 @@ void Replica::take_over(const Message& message, const HandOver& hand_over) {
   const auto origin = core_.new_id();
   const ReturnTo to{message.from, message.id};
   Batch batch;
+  RowPositions positions;
   for (const auto& write : hand_over.writes) {
-    const auto merged = merge_into_store(core_, write.volume, write.partition_key, write.rows, batch);
+    const auto merged = merge_into_store(core_, write.volume, write.partition_key, write.rows, batch, &positions);
     if (!merged) return refuse(origin, to, merged.error());
     for (const auto keeper : hand_over.hint_for) {
       if (!core_.bug(PlantedBug::kForgetHint))

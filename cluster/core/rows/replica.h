@@ -66,9 +66,12 @@ Result<bool> has_all(const Core& core, const BlockSet& blocks);
 /// The digest of a page. Two pages with the same rows in the same states, and the same end, have the same digest.
 Digest128 digest_of(const RowPage& page);
 
+/// The position of the latest state of each row in Batch::rows.
+using RowPositions = std::map<RowKey, std::size_t>;
 /// Merges `states` into the stored rows, without dead versions (reaper.h), and adds the rows that changed to `batch`.
-/// Where that has a state of the row already, the new one is merged into that.
+/// Calls that share a batch must share `positions`: a second state of a row is then merged into the first.
 Result<void> merge_into_store(Core& core, VolumeId volume, const Bytes& partition_key,
-                              const std::vector<std::pair<Bytes, Row>>& states, Batch& batch);
+                              const std::vector<std::pair<Bytes, Row>>& states, Batch& batch,
+                              RowPositions* positions = nullptr);
 
 }  // namespace kinfs::cluster
