@@ -140,8 +140,7 @@ CopyWord CopyService::word() const {
   }
   const auto missed = node.missed_blocks();
   for (const auto& key : missed) {
-    if (flawed.size() < CopyWord::kMostNamed && parts_.bug != cluster::PlantedBug::kCountDamaged)
-      flawed.insert(key.file_id);
+    if (flawed.size() < CopyWord::kMostNamed) flawed.insert(key.file_id);
   }
   out.damaged.assign(flawed.begin(), flawed.end());
   out.has_blocks = flawed.size() < CopyWord::kMostNamed && missed.size() < cluster::Node::kMostMissed;
