@@ -347,7 +347,7 @@ CatchUp Node::catch_up(std::int64_t since_ms) {
 }
 
 bool Node::lacks_blocks() const { return parts_->core.lacks_blocks(); }
-std::vector<BlockKey> Node::missed_blocks() const { return parts_->anti_entropy.missed_blocks(); }
+std::optional<std::vector<BlockKey>> Node::missed_blocks() const { return parts_->anti_entropy.missed_blocks(); }
 
 bool Node::idle() const {
   return parts_->admission.under_way() == 0 && parts_->hints.idle() && parts_->journal.idle() &&

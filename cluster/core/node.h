@@ -388,8 +388,8 @@ class Node {
   /// Whether blocks may be missing, until they have been compared with all other members.
   bool lacks_blocks() const;
   /// Blocks that this roaming host lacks nevertheless, since the host that listed them could not read them. Has at most
-  /// kMostMissed; there may be more then.
-  std::vector<BlockKey> missed_blocks() const;
+  /// kMostMissed; there may be more then. After a start, a roaming host does not know them until it has compared.
+  std::optional<std::vector<BlockKey>> missed_blocks() const;
   static constexpr std::size_t kMostMissed = 1000;
   /// Every member knows of all removals with a clock up to this one (horizon.h); 0 when a member's horizon is unknown.
   Hlc horizon() const;

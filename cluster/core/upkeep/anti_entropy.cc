@@ -83,7 +83,8 @@ CatchUp AntiEntropy::catch_up(std::int64_t since_ms) {
   return out;
 }
 
-std::vector<BlockKey> AntiEntropy::missed_blocks() const {
+std::optional<std::vector<BlockKey>> AntiEntropy::missed_blocks() const {
+  if (core_.roams() && taken_since_ms_.empty()) return std::nullopt;
   std::vector<BlockKey> out;
   for (const auto& [key, where] : not_read_) {
     if (core_.put_at(key) == 0) out.push_back(key);

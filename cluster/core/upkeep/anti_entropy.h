@@ -75,7 +75,7 @@ class AntiEntropy {
     return taken_since_ms_.contains(node) && taken_since_ms_.at(node) >= since_ms;
   }
   /// See Node::missed_blocks.
-  std::vector<BlockKey> missed_blocks() const;
+  std::optional<std::vector<BlockKey>> missed_blocks() const;
   /// Gives all data here to all owners in the head. Returns true once each of them has it; call it in each tick until
   /// then. Only passes that began after the first call for this head count.
   bool give_all();

@@ -129,6 +129,8 @@ CopyWord CopyService::word() const {
   out.is_counting = !watch_.has_counted();
   out.has_failed = watch_.has_failed();
   out.has_rows = node.incomplete() == 0 && !node.layouts().changing();
+  const auto missed = node.missed_blocks();
+  if (!missed) return out;
   out.has_blocks = out.has_rows && watch_.has_counted() && !node.lacks_blocks() && !node.room().is_short &&
                    out.lacked_files == 0 && missing.size() < CopyWord::kMostNamed &&
                    (out.damaged.empty() || !node.roams(node.self()));
@@ -138,12 +140,11 @@ CopyWord CopyService::word() const {
   for (const auto& [key, found] : watch_.findings()) {
     if (!found.is_missing() && flawed.size() < CopyWord::kMostNamed) flawed.insert(found.file.version.tree->file_id);
   }
-  const auto missed = node.missed_blocks();
-  for (const auto& key : missed) {
+  for (const auto& key : *missed) {
     if (flawed.size() < CopyWord::kMostNamed) flawed.insert(key.file_id);
   }
   out.damaged.assign(flawed.begin(), flawed.end());
-  out.has_blocks = flawed.size() < CopyWord::kMostNamed && missed.size() < cluster::Node::kMostMissed;
+  out.has_blocks = flawed.size() < CopyWord::kMostNamed && missed->size() < cluster::Node::kMostMissed;
   return out;
 }
 
