@@ -15,7 +15,7 @@ target_sources(daemon_test PRIVATE ../fs/fake_client.cc host/past/conflicts_test
 add_executable(forks_test host/past/forks_test.cc)
 target_link_libraries(forks_test PRIVATE kinfs_simulation GTest::gtest_main)
 gtest_discover_tests(forks_test PROPERTIES TIMEOUT 60)
-add_executable(handover_test host/past/handover_test.cc host/past/lending_test.cc)
+add_executable(handover_test host/past/handover_test.cc host/past/lending_test.cc host/copies/counts_test.cc)
 target_link_libraries(handover_test PRIVATE kinfs_simulation GTest::gtest_main)
 gtest_discover_tests(handover_test PROPERTIES TIMEOUT 60)
 add_executable(withheld_test host/tree/withheld_test.cc host/tree/catching_up_test.cc host/tree/far_line_test.cc)

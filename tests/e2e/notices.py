@@ -6,6 +6,7 @@ import shutil
 import signal
 import subprocess
 import tempfile
+import time
 import unittest
 import urllib.request
 
@@ -45,11 +46,11 @@ class OnADesktop(ConflictTest):
         self.notice("ready")
         self.log_in()
 
-    def log_in(self):
+    def log_in(self, **options):
         # A desktop has the mount of one host.
         script = f"umount -l {self.lab.at(2)}; exec setpriv --reuid={USER} --regid={USER} --clear-groups \"$@\""
         self.notify = self.start("unshare", "--mount", "sh", "-c", script, "sh",
-                                 self.for_users, "notify", "--every", "1")
+                                 self.for_users, "notify", "--every", "1", **options)
 
     def log_out(self):
         self.notify.terminate()
@@ -102,6 +103,16 @@ class Conflicts(OnADesktop):
         self.addCleanup(os.kill, int(server), signal.SIGTERM)
         with urllib.request.build_opener(urllib.request.ProxyHandler({})).open(link + "api/conflicts") as answer:
             self.assertIn(b"second", answer.read())
+
+    def test_a_mount_that_does_not_answer_is_named_once(self):
+        self.log_out()
+        self.lab.lab("kill", 1, "--daemon")
+        self.addCleanup(self.lab.lab, "start", 1)
+        self.log_in(stderr=self.enterContext(open(self.home + "/said", "wb")))
+        complaint = f"no notices for {self.lab.at(1)} until it answers".encode()
+        wait_until(lambda: complaint in read(self.home + "/said"), 40, lambda: read(self.home + "/said"))
+        time.sleep(3)
+        self.assertEqual(read(self.home + "/said").count(complaint), 1)
 
     def test_without_a_desktop_it_says_so(self):
         self.assertIn(b"D-Bus of a desktop session", run(self.for_users, "notify", env={"HOME": self.home}).stderr)

@@ -432,6 +432,26 @@ class Commands(LabTest):
 
 
 @unittest.skipUnless("--with" in sys.argv, "needs the programs of another release: --with FOLDER")
+class Backups(LabTest):
+    programs = OTHER
+
+    def test_a_backup_is_made_and_not_recorded_during_an_upgrade(self):
+        restart(self.lab, 1, e2e.BIN)
+        write(self.path(1, "letter"), "dear")
+        home = self.enterContext(tempfile.TemporaryDirectory())
+
+        def backup(*options):
+            return e2e.run(e2e.program("kinfs"), "--socket", self.lab.state("host1", "kinfsd.sock"), "backup",
+                           home + "/vault", *options, env={"HOME": home, "PATH": os.environ["PATH"]})
+        self.assertIn(b"a daily backup needs all hosts upgraded", backup("--daily").stderr)
+        self.assertFalse(os.path.exists(home + "/vault"))
+        done = backup()
+        self.assertEqual(done.returncode, 0, done.stderr)
+        self.assertIn(b"The backup has 1 file ", done.stdout)
+        self.assertIn(b"shows backups only when all hosts are upgraded", done.stderr)
+
+
+@unittest.skipUnless("--with" in sys.argv, "needs the programs of another release: --with FOLDER")
 class PatternsOfLevel3(LabTest):
     programs = OTHER
 
