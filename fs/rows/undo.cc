@@ -48,14 +48,16 @@ Undo undo_of(const RowChange& change, const Row& now, bool was_refused) {
     const bool is_replaced_here = base.context.covers(version.dot) && base.find(version.dot) == nullptr;
     if (!is_replaced_here || is_replaced(version, /*for_sure=*/true)) continue;
     undo.gone.push_back(version.dot);
-    // It comes back as a new file if versions that stay would hide it otherwise, or it would hide them. A marker that
-    // it was moved does not: menders go by that, and bring the file to where it is now.
+    // It comes back as a new file if versions that stay would hide it otherwise. A marker that it was moved does not:
+    // menders go by that, and bring the file to where it is now. Without facts, it could also hide a version that has
+    // come back before. In all other cases it keeps its past, so that a chmod(2) in it meets concurrent changes.
+    const auto would_clash = [&](const Version& other) {
+      if (is_put(change, other)) return false;
+      if (takes_place_of(other, version) && !moved_to(other)) return true;
+      return !other.tombstone && other.facts.empty() && facts_of(other).is_same_file(facts_of(version));
+    };
     const bool is_apart = now.find(version.dot) == nullptr && !is_replaced(version, /*for_sure=*/false) &&
-                          std::any_of(now.versions.begin(), now.versions.end(), [&](const Version& other) {
-                            if (is_put(change, other)) return false;
-                            const bool hides = takes_place_of(other, version) && !moved_to(other);
-                            return hides || (!other.tombstone && facts_of(other).is_same_file(facts_of(version)));
-                          });
+                          std::ranges::any_of(now.versions, would_clash);
     undo.again.push_back({version, is_apart});
   }
   return undo;

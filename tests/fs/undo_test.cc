@@ -108,6 +108,39 @@ TEST_F(UndoneBesideASave, AlsoIfItsProgramWritesOn) { expect_same_names(true, tr
 TEST_F(UndoneBesideASave, AlsoIfThePutHasNotArrived) { expect_same_names(false, false); }
 TEST_F(UndoneBesideASave, AlsoIfTheUndoIsRepeated) { expect_same_names(true, false, 5); }
 
+/// Host b closes the file while host c changes it. A put on the closed file is undone.
+class UndoneAfterAClosing : public Undone {
+ protected:
+  void chmod(Mount& host, std::uint32_t mode) {
+    MUST(cluster.wait(host.fs.setattr(host.node_of("f").value(), {.mode = mode}, 0, host.caller)));
+  }
+  void expect_closed(const std::function<void()>& change_on_c, const Bytes& text) {
+    later();
+    cut(c);
+    chmod(b, 0600);
+    later();
+    change_on_c();
+    const auto before = row();
+    const auto& file = before->view.names.front();
+    const auto put = rows.row_put(before, "f", file.dots, rows.version(before, file.dots, &file, file.entry));
+    MUST(cluster.wait(rows.put_row(root_directory(), put)));
+    heal();
+    later();
+    RowClient other{a.client, a.env, kVolumeHome};
+    cluster.wait(other.undoer().take_back_always(root_directory(), put));
+    agree({"f"});
+    everywhere("f", text);
+    EXPECT_EQ(row()->view.names.front().entry.mode, 0600U);
+  }
+};
+
+TEST_F(UndoneAfterAClosing, ItHoldsAgainstAnotherMode) {
+  expect_closed([this] { chmod(c, 0664); }, "text");
+}
+TEST_F(UndoneAfterAClosing, ItHoldsForAnEdit) {
+  expect_closed([this] { MUST(c.write("f", "edited")); }, "edited");
+}
+
 TEST_F(Undone, PutsBesideSiblingsLeaveNoMarkerEachTime) {
   make_sibling();
   const auto names = a.ls();
