@@ -6,7 +6,6 @@ import shutil
 import signal
 import subprocess
 import tempfile
-import time
 import unittest
 import urllib.request
 
@@ -107,11 +106,12 @@ class Conflicts(OnADesktop):
     def test_a_mount_that_does_not_answer_is_named_once(self):
         self.log_out()
         self.lab.lab("kill", 1, "--daemon")
-        self.addCleanup(self.lab.lab, "start", 1)
         self.log_in(stderr=self.enterContext(open(self.home + "/said", "wb")))
         complaint = f"no notices for {self.lab.at(1)} until it answers".encode()
         wait_until(lambda: complaint in read(self.home + "/said"), 40, lambda: read(self.home + "/said"))
-        time.sleep(3)
+        self.lab.lab("start", 1)
+        self.make_conflicts("afterwards")
+        self.notice("afterwards")
         self.assertEqual(read(self.home + "/said").count(complaint), 1)
 
     def test_without_a_desktop_it_says_so(self):
