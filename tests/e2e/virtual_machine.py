@@ -1,4 +1,4 @@
-"""Virtual machines in qemu, with a Debian in their memory. Making one needs a mirror of Debian."""
+"""Virtual machines in qemu, with a Debian in their memory or on their disk. Making one needs a mirror of Debian."""
 import glob
 import os
 import platform
@@ -22,6 +22,21 @@ mkdir -p /srv
 modprobe -a fuse virtio_pci virtio_net virtio_rng
 ip link set lo up
 ip link set eth0 up
+"""
+INSTALLED = "linux-image-cloud-amd64,systemd-sysv,udev,dbus,dbus-user-session,libpam-systemd,iproute2,procps"
+CONSOLE = f"""[Unit]
+After=multi-user.target
+
+[Service]
+Environment=HOME=/root LANG=C.UTF-8 SYSTEMD_PAGER= SYSTEMD_COLORS=0 PS1= PS2=
+ExecStartPre=sh -ec "ip link set eth0 up; ip address add {PREFIX}200/24 dev eth0"
+ExecStart=sh -c "stty -echo; echo booted; exec sh"
+StandardInput=tty
+TTYPath=/dev/ttyS0
+KillSignal=SIGHUP
+
+[Install]
+WantedBy=multi-user.target
 """
 
 
@@ -72,16 +87,20 @@ class VirtualMachine:
             for library in re.findall(r"=> (/\S+)", must("ldd", program(name)).decode()):
                 shutil.copy(library, root + "/usr/lib")  # the loader prefers those of the packages
         must("qemu-img", "create", "-f", "qcow2", root + ".snapshots", "1M")
+        # The emulated cycle counter would not go back with a snapshot.
+        self.power_on(kernel, pack(root), "clocksource=hpet", "-no-reboot", "-drive", f"if=none,file={root}.snapshots",
+                      *options)
+
+    def power_on(self, kernel, initrd, parameters, *options):
+        hosts = self.hosts
         hosts.at_switch("ip", "tuntap", "add", "guest", "mode", "tap")
         self.plug(True)
         (self.console, console), (self.monitor, monitor) = socket.socketpair(), socket.socketpair()
         with console, monitor:
             self.qemu = subprocess.Popen(
                 ["setpriv", "--pdeathsig", "KILL", "nsenter", "-t", str(hosts.switch.pid), "-n", "qemu-system-x86_64",
-                 "-nodefaults", "-display", "none", "-m", "6G", "-no-reboot", "-kernel", kernel, "-initrd", pack(root),
-                 # The emulated cycle counter would not go back with a snapshot.
-                 "-append", "console=ttyS0 loglevel=0 panic=-1 clocksource=hpet",
-                 "-drive", f"if=none,file={root}.snapshots", *options,
+                 "-nodefaults", "-display", "none", "-m", "6G", "-kernel", kernel, "-initrd", initrd,
+                 "-append", "console=ttyS0 loglevel=0 panic=-1 " + parameters, *options,
                  "-netdev", "tap,id=net,ifname=guest,script=no,downscript=no",
                  "-device", "virtio-net-pci,netdev=net,romfile=", "-device", "virtio-rng-pci",
                  "-chardev", f"socket,id=console,fd={console.fileno()}", "-serial", "chardev:console",
@@ -116,3 +135,27 @@ class VirtualMachine:
         """Runs a command of qemu's monitor that prints only errors, such as `savevm NAME`."""
         if error := ask(self.monitor, command + "\n", r"\n(.*)\(qemu\) $")[1]:
             raise AssertionError(f"{command}: {error}")
+
+
+class InstalledMachine(VirtualMachine):
+    """A Debian that apt has installed on a disk, and that systemd boots. `packages` are names, or files of packages."""
+
+    def __init__(self, hosts, packages):
+        self.hosts, root = hosts, hosts.directory + "/machine"
+        must("unshare", "--mount", "mmdebstrap", "--variant=apt", f"--include={INSTALLED},{','.join(packages)}",
+             "--hook-dir=/usr/share/mmdebstrap/hooks/file-mirror-automount",
+             platform.freedesktop_os_release()["VERSION_CODENAME"], root, timeout=900)
+        write(root + "/etc/hostname", "guest\n")
+        write(root + "/etc/systemd/system/console.service", CONSOLE)
+        must("chroot", root, "sh", "-ec", "systemctl enable console.service; systemctl mask serial-getty@ttyS0.service")
+        must("mkfs.ext4", "-qd", root, root + ".disk", "6G")
+        self.power_on(root + "/vmlinuz", root + "/initrd.img", "root=/dev/vda rw net.ifnames=0 systemd.show_status=0",
+                      "-drive", f"if=virtio,format=raw,cache=unsafe,file={root}.disk")
+
+    def reboot(self):
+        ask(self.console, "systemctl reboot\n", "booted\n")
+
+    def cut_the_power(self):
+        """The machine boots again at once."""
+        self.control("system_reset")
+        ask(self.console, "", "booted\n")
