@@ -64,6 +64,13 @@ Result<void> announce(World& world, StepWords hosts, Intent intent, std::uint64_
   return {};
 }
 
+Result<void> expect_count(World& world, std::size_t host, const std::string& path, std::uint32_t copies) {
+  auto report = run_to_end(world, count_on(world, host, {.path = path}));
+  if (!report) return pass(std::move(report));
+  const auto found = report->named.at(0).copies;
+  return found == copies ? Result<void>() : fail(Errc::kInvalid, fmt::format("it counts {}", found));
+}
+
 void count_on_each(World& world) {
   Counts counts;
   for (const auto host : members_of(world)) {
@@ -89,6 +96,7 @@ std::optional<Result<void>> step_of_copies(World& world, const std::vector<std::
       return expect_copies(world, file, std::stoul(w[2]), w.back() == "split");
     });
   }
+  if (is("counted", 6)) return expect_count(world, numbered_host(world, w[5]), w[3], std::stoul(w[1]));
   if (is("give-up", 4)) return announce(world, w.subspan(1, w.size() - 3), Intent::kGiveUp, std::stoul(w.back()));
   if (is("keep-disk", 2)) return announce(world, w.subspan(1), Intent::kStay, 0);
   if (!is("checkpoint", 3)) return std::nullopt;

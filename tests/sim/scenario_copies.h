@@ -4,6 +4,7 @@
 //                                       flips a bit; BLOCK is an index of TrueFile::blocks, so 0 is the root
 //   scrub                               each running host reads its disk
 //   count                               each running host counts without itself, and copy_checker.h judges
+//   counted N of PATH on HOST           copies, with those of hosts that are away
 //   disks have N of PATH [split]        copies; split: no host has a whole one
 //   give-up HOST ... risks N            these say at once that they give up their disks; each finds N files at stake
 //   keep-disk HOST                      takes that back

@@ -84,7 +84,12 @@ CatchUp AntiEntropy::catch_up(std::int64_t since_ms) {
 }
 
 std::optional<std::vector<BlockKey>> AntiEntropy::missed_blocks() const {
-  if (core_.roams() && taken_since_ms_.empty()) return std::nullopt;
+  // Another roaming host may lack the same blocks.
+  const auto is_near = [this](NodeId node) { return !core_.placement.head().roams(node); };
+  const auto is_taken = [&](const auto& entry) { return is_near(entry.first); };
+  if (core_.roams() && std::ranges::none_of(taken_since_ms_, is_taken) &&
+      std::ranges::any_of(core_.placement.hosts(), is_near))
+    return std::nullopt;
   std::vector<BlockKey> out;
   for (const auto& [key, where] : not_read_) {
     if (core_.put_at(key) == 0) out.push_back(key);
@@ -427,7 +432,7 @@ void AntiEntropy::begin_pass(Aim aim) {
     for (const auto node : std::exchange(wanted_, {})) {
       if (!core_.peers.healthy(node)) continue;
       pass_->with.insert(node);
-      pass_->with_empty |= may_have_last_copies(node);
+      pass_->with_empty |= may_have_last_copies(node) || (!core_.placement.head().roams(node) && !missed_blocks());
       // That peer may still think that this host goes without some blocks, and so offers none of them (left_out_).
       pass_->with_empty |= !core_.roams() && !core_.placement.head().roams(node) && !has_taken(node, went_without_ms_);
     }
