@@ -101,7 +101,7 @@ std::optional<ClientId> writer_after(const Step& step, ClientId own) {
   const bool is_unwritten = step.before != nullptr && has_same_content(*step.before, *step.after);
   const auto* source = step.moved != nullptr ? step.moved : step.merged;
   if (source == nullptr && is_unwritten) source = step.past;
-  if (source == nullptr) return step.writer;
+  if (source == nullptr) return step.returning != nullptr ? step.returning->writer : std::nullopt;
   return step.is_open == false && source->writer == own ? std::nullopt : source->writer;
 }
 
@@ -169,6 +169,7 @@ void FactWriter::write(const Step& step, FormatLevel level, Version* version) {
   if (facts.identity.empty()) facts.identity = {version->event};
   if (facts.content.empty()) facts.content = {facts.self};
   if (step.after != nullptr && step.merged == nullptr) note_changes(step, &facts);
+  if (step.returning != nullptr) facts.changed = step.returning->changed;
   if (step.is_backup && version->tombstone) facts.rights = values_of(*step.before, kModified);
   // No file is placed before a marker that leads to it. Else two menders could each give way to the other's place.
   if (step.moved != nullptr && facts.is_same_file(*step.moved)) facts.placed = version->hlc;

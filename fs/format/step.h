@@ -42,7 +42,7 @@ struct Step {
   bool is_backup = false;
   /// Whether a program of this mount is still writing the file; nullopt: as before. See Facts::writer.
   std::optional<bool> is_open;
-  std::optional<ClientId> writer;  // of bytes that come back without a parent
+  const Facts* returning = nullptr;  // of a version that comes back without a parent
   bool is_restored = false;        // see Facts
   bool is_imported = false;        // likewise
 };

@@ -70,7 +70,7 @@ Version Undoer::bring_back(const Undo::Again& again, const RowChange& change) {
     return old;
   }
   const Shown parent{.entry = *entry, .version = old, .facts = facts_of(old)};
-  Step step{.later_than = old.hlc, .writer = parent.facts.writer};
+  Step step{.later_than = old.hlc, .returning = again.is_apart ? &parent.facts : nullptr};
   if (again.is_apart) step.is_logged = parent.facts.is_logged;  // it has no parent then
   for (const auto& added : change.put.add) {
     if (!again.is_apart && !only_keeps_names(added)) step.undone.push_back(facts_of(added).self);

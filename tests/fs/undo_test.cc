@@ -114,7 +114,7 @@ class UndoneAfterAClosing : public Undone {
   void chmod(Mount& host, std::uint32_t mode) {
     MUST(cluster.wait(host.fs.setattr(host.node_of("f").value(), {.mode = mode}, 0, host.caller)));
   }
-  void expect_closed(const std::function<void()>& change_on_c, const Bytes& text) {
+  void expect_closed(const std::function<void()>& change_on_c, const Bytes& text, bool is_removed = false) {
     later();
     cut(c);
     chmod(b, 0600);
@@ -124,6 +124,8 @@ class UndoneAfterAClosing : public Undone {
     const auto& file = before->view.names.front();
     const auto put = rows.row_put(before, "f", file.dots, rows.version(before, file.dots, &file, file.entry));
     MUST(cluster.wait(rows.put_row(root_directory(), put)));
+    later();
+    if (is_removed) MUST(a.rm("f"));
     heal();
     later();
     RowClient other{a.client, a.env, kVolumeHome};
@@ -136,6 +138,9 @@ class UndoneAfterAClosing : public Undone {
 
 TEST_F(UndoneAfterAClosing, ItHoldsAgainstAnotherMode) {
   expect_closed([this] { chmod(c, 0664); }, "text");
+}
+TEST_F(UndoneAfterAClosing, AlsoIfTheFileComesBackAsANewOne) {
+  expect_closed([this] { chmod(c, 0664); }, "text", /*is_removed=*/true);
 }
 TEST_F(UndoneAfterAClosing, ItHoldsForAnEdit) {
   expect_closed([this] { MUST(c.write("f", "edited")); }, "edited");
