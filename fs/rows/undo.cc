@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "fs/format/facts.h"
+#include "fs/merge/parts.h"
 
 namespace kinfs::fs {
 namespace {
@@ -14,6 +15,12 @@ bool descends_from(const Version& version, const Version& older) {
 /// The removal of one name of a linked file has seen the content, but has not replaced it.
 bool takes_place_of(const Version& version, const Version& older) {
   return descends_from(version, older) && !facts_of(version).drops_link();
+}
+
+bool hides_bytes_of(const Version& version, const Version& other) {
+  if (version.tombstone || other.tombstone || !has_seen_content(facts_of(version), facts_of(other))) return false;
+  const auto one = decode_entry(version.value), two = decode_entry(other.value);
+  return !one || !two || !has_same_content(*one, *two);
 }
 
 bool is_put(const RowChange& change, const Version& version) {
@@ -54,7 +61,7 @@ Undo undo_of(const RowChange& change, const Row& now, bool was_refused) {
     const auto would_clash = [&](const Version& other) {
       if (is_put(change, other)) return false;
       if (takes_place_of(other, version) && !moved_to(other)) return true;
-      return !other.tombstone && other.facts.empty() && facts_of(other).is_same_file(facts_of(version));
+      return other.facts.empty() && hides_bytes_of(version, other);
     };
     const bool is_apart = now.find(version.dot) == nullptr && !is_replaced(version, /*for_sure=*/false) &&
                           std::ranges::any_of(now.versions, would_clash);

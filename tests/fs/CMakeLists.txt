@@ -22,7 +22,7 @@ foreach(part RANGE 2)
                        ENVIRONMENT "GTEST_TOTAL_SHARDS=3;GTEST_SHARD_INDEX=${part}")
 endforeach()
 add_test(NAME filesystem_at_level_0 COMMAND filesystem_test --gtest_brief=1
-                                            --gtest_filter=-All/Seeds*:LongApart.*:*Logs.*ALink*)
+                                            --gtest_filter=-All/Seeds*:LongApart.*:*Logs.*ALink*:*ComesBackAsANewOne)
 set_tests_properties(filesystem_at_level_0 PROPERTIES TIMEOUT 900 COST 50 PROCESSORS 4 LABELS unit
                      ENVIRONMENT KINFS_TEST_LEVEL_0=1)
 
