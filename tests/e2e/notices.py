@@ -84,6 +84,7 @@ class Conflicts(OnADesktop):
         self.make_conflicts("private/secret", "<b>plan & more")
         first = self.notice("&lt;b&gt;plan &amp; more")
         self.assertEqual(first["title"], "A file has a conflict")
+        wait_until(lambda: os.path.exists(self.home + "/.local/state/kinfs/notify/told"), 10, "the notice is noted")
         self.log_out()
         self.log_in()
         self.make_conflicts("second")
@@ -103,6 +104,13 @@ class Conflicts(OnADesktop):
         with urllib.request.build_opener(urllib.request.ProxyHandler({})).open(link + "api/conflicts") as answer:
             self.assertIn(b"second", answer.read())
 
+    def test_without_a_desktop_it_says_so(self):
+        self.assertIn(b"D-Bus of a desktop session", run(self.for_users, "notify", env={"HOME": self.home}).stderr)
+        for entry in glob.glob(HERE + "/../../packaging/desktop/*.desktop"):
+            self.assertEqual(must("desktop-file-validate", entry), b"")
+
+
+class SilentMounts(OnADesktop):
     def test_a_mount_that_does_not_answer_is_named_once(self):
         self.log_out()
         self.lab.lab("kill", 1, "--daemon")
@@ -113,11 +121,6 @@ class Conflicts(OnADesktop):
         self.make_conflicts("afterwards")
         self.notice("afterwards")
         self.assertEqual(read(self.home + "/said").count(complaint), 1)
-
-    def test_without_a_desktop_it_says_so(self):
-        self.assertIn(b"D-Bus of a desktop session", run(self.for_users, "notify", env={"HOME": self.home}).stderr)
-        for entry in glob.glob(HERE + "/../../packaging/desktop/*.desktop"):
-            self.assertEqual(must("desktop-file-validate", entry), b"")
 
 
 class MassChanges(OnADesktop):
