@@ -52,7 +52,7 @@ struct HandoverCall : PackedCall<HandoverRequest, HandoverReport> {
 };
 
 /// Only for admins. Seals the node (Node::set_sealed) and the local folders until the caller's connection ends. The
-/// answer is {"was_sealed": BOOL}: whether this connection had sealed them already.
+/// answer is {"was_sealed": BOOL, "is_idle": BOOL}: whether this connection had sealed them already, and Node::idle().
 inline constexpr const char* kSealCommand = "seal";
 
 }  // namespace kinfs::daemon

@@ -326,7 +326,7 @@ Result<void> Daemon::Impl::serve(const cluster::KeyPair& keys) {
   if (!listening) return pass(std::move(listening));
   server = std::move(*listening);
   host->add<FeedServer>(loop, host->feed(), config.socket);
-  host->add<SealKeeper>(std::bind_front(&Impl::set_sealed, this),
+  host->add<SealKeeper>(*node, std::bind_front(&Impl::set_sealed, this),
                         [this](std::uint64_t connection) { return stopping_since || server->user_of(connection); });
   transport->serve(cluster::Visitor::kClient, by(Caller::kRemoteClient), hlc, limits);
   transport->when_lines_change([this] { node->wake(machine_time()); });

@@ -3,10 +3,13 @@
 // Threading: the thread of the host.
 #pragma once
 
+#include <fmt/format.h>
+
 #include <functional>
 #include <optional>
 #include <utility>
 
+#include "cluster/core/node.h"
 #include "daemon/base/history_handover.h"
 #include "daemon/host/service.h"
 
@@ -14,13 +17,15 @@ namespace kinfs::daemon {
 
 class SealKeeper : public Service {
  public:
-  SealKeeper(std::function<void(bool)> set_sealed, std::function<bool(std::uint64_t connection)> is_open)
-      : set_sealed_(std::move(set_sealed)), is_open_(std::move(is_open)) {}
+  /// `node` must outlive it.
+  SealKeeper(const cluster::Node& node, std::function<void(bool)> set_sealed,
+             std::function<bool(std::uint64_t connection)> is_open)
+      : node_(node), set_sealed_(std::move(set_sealed)), is_open_(std::move(is_open)) {}
   std::vector<Command> commands() override {
     const auto seal = [this](const Call& call, const Reply& reply) {
       const bool was_sealed = std::exchange(holder_, call.connection) == call.connection;
       if (!was_sealed) set_sealed_(true);
-      reply(cluster::AdminAnswer{was_sealed ? R"({"was_sealed": true})" : R"({"was_sealed": false})"});
+      reply(cluster::AdminAnswer{fmt::format(R"({{"was_sealed": {}, "is_idle": {}}})", was_sealed, node_.idle())});
     };
     return {{kSealCommand, Access::kAdmins, seal, Command::When::kAtOnce}};
   }
@@ -32,6 +37,7 @@ class SealKeeper : public Service {
   bool idle() const override { return !holder_; }
 
  private:
+  const cluster::Node& node_;
   const std::function<void(bool)> set_sealed_;
   const std::function<bool(std::uint64_t)> is_open_;
   std::optional<std::uint64_t> holder_;

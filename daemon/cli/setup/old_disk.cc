@@ -89,9 +89,11 @@ DiskSeal::DiskSeal(const Config& config)
   constexpr std::int64_t kDrainMs = 5000;
   if (!sealed_) return;
   wait_until(kDrainMs, [&] {
+    // Rows that are on their way to another host are no hints, and the count could overtake them.
+    const bool is_idle = session_->admin(kSealCommand).value_or(Json::object()).value("is_idle", true);
     const auto status = patient_status(config);
     return !status || std::ranges::all_of(others_up(*status), [&](const Status::Host& host) {
-      return host.hints + status->only_here == 0;
+      return is_idle && host.hints + status->only_here == 0;
     });
   });
 }

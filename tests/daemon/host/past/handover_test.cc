@@ -215,13 +215,13 @@ TEST(ASealedServer, TakesNoWritesOfItsClientsOrOfALaptop) {
   wait();
   auto& host = world.daemon_of(0);
   bool is_connected = true;
-  host.add<daemon::SealKeeper>(std::bind_front(&cluster::Node::set_sealed, &host.node()),
+  host.add<daemon::SealKeeper>(host.node(), std::bind_front(&cluster::Node::set_sealed, &host.node()),
                                [&](std::uint64_t) { return is_connected; });
   const auto says_so = [&] {
     return std::ranges::any_of(host.status().problems,
                                [](const auto& one) { return one.words.ends_with("takes no writes"); });
   };
-  for (const auto* answer : {R"({"was_sealed": false})", R"({"was_sealed": true})"})
+  for (const auto* answer : {R"({"was_sealed": false, "is_idle": true})", R"({"was_sealed": true, "is_idle": true})"})
     EXPECT_EQ(run_to_end(world, ask_daemon(world, 0, daemon::kSealCommand, {})).value(), answer);
   EXPECT_TRUE(says_so());
   EXPECT_FALSE(run_to_end(world, server.save(fs::kRootNode, "own", "own", {})));
