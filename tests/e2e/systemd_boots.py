@@ -38,7 +38,8 @@ class Boots(unittest.TestCase):
         def output():
             return self.machine.must(f"{command} || true")
         wait_until(lambda: output() == expected, 90,
-                   lambda: output() + self.machine.must("journalctl -b -o cat | grep -a kinfs | tail -n 60"))
+                   lambda: output() + self.machine.must("journalctl -b -o cat | grep -a kinfs | tail -n 60"),
+                   pause_s=2)
 
     def set_four_hosts_up(self):
         run = self.machine.must
@@ -70,12 +71,13 @@ class Boots(unittest.TestCase):
         # The files are still open when the machine goes down, and no other host is in reach.
         self.machine.plug(False)
         for who, folder in (("", SHARED), ("", ODD), ("", "/srv/work"), (USER, "Shared")):
-            run(f"""{who} sh -c 'exec >"$0/letter"; echo dear; exec sleep 1000' {shlex.quote(folder)} & sleep 2""")
+            run(f"""{who} sh -c 'exec >"$0/letter"; echo dear; exec sleep 1000' {shlex.quote(folder)} & true""")
+            self.comes_to_print(f"{who} stat -c %s {shlex.quote(folder)}/letter", "5\n")
         self.machine.reboot()
         for repository, folder, settings in (("/srv/vault", SHARED, "/etc/kinfs"),
                                              ("/srv/safe", "/srv/work", "/etc/kinfs/instances/work"),
                                              ("/home/user/vault", "/home/user/Shared", "/home/user/.config/kinfs")):
-            self.comes_to_print(f"sleep 5; restic -q --no-lock -r {repository} -p {settings}/backup.password "
+            self.comes_to_print(f"restic -q --no-lock -r {repository} -p {settings}/backup.password "
                                 f"dump --tag kinfs latest {folder}/letter", "dear\n")
         self.assertEqual(run(f"cat {shlex.quote(ODD)}/letter; systemctl --failed --no-legend"), "dear\n")
         self.machine.plug(True)
@@ -83,7 +85,7 @@ class Boots(unittest.TestCase):
         wait_until(lambda: os.path.exists(arrived) and read(arrived) == b"dear\n", 60, self.other.log)
 
         run("systemctl kill --signal KILL kinfsd kinfs-mount")
-        self.comes_to_print(f"sleep 1; cat {SHARED}/letter", "dear\n")
+        self.comes_to_print(f"cat {SHARED}/letter", "dear\n")
 
         run(f"sync; echo synced >{SHARED}/note; sync {SHARED}/note")
         self.machine.cut_the_power()
