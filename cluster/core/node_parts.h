@@ -68,7 +68,9 @@ struct NodeParts {
   PutCoordinator puts{core, replication, claims, horizon, journal, saves, [this](const Asker& asker, PutRequest r) {
                         forwarder.put(asker, std::move(r));
                       }};
-  ReadCoordinator reads{core, horizon, leases};
+  Forwarder forwarder{core, anti_entropy,
+                      [this](const Asker& asker, PutRequest r) { puts.put(asker, std::move(r), true); }};
+  ReadCoordinator reads{core, horizon, leases, forwarder};
   BlockCoordinator blocks{core,
                           replication,
                           {[this](const BlockKey& key) { return room.may_keep(key); },
@@ -89,7 +91,6 @@ struct NodeParts {
   VolumeTable volumes{core};
   Heartbeat heartbeat{core, membership, volumes, horizon, anti_entropy, levels, contacts, tree_refs};
   Transition transition{core, membership, anti_entropy, replication, reads, blocks, gate};
-  Forwarder forwarder{core, [this](const Asker& asker, PutRequest r) { puts.put(asker, std::move(r), true); }};
   ForwardsTaken forwards_taken;
   Admission admission{core, membership, replication, reads, blocks, forwarder};
   DeferredMessages deferred{core, admission};

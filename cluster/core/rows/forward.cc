@@ -24,10 +24,14 @@ void Forwarder::put(const Asker& asker, PutRequest request) {
   if (request.has_blocks()) return core_.answer(id, asker, PutResult{.wants_blocks_first = true});
   const auto bytes = bytes_of(request);
   UnderWay op{asker, std::move(request), {}, {}, core_.hold(kOperationBytes + 2 * bytes)};
-  const auto owners = core_.placement.head().owners(shard_of(op.request.volume, op.request.partition_key));
+  const auto shard = shard_of(op.request.volume, op.request.partition_key);
+  const auto owners = core_.placement.head().owners(shard);
   for (auto it = owners.rbegin(); it != owners.rend(); ++it) {
     if (*it != core_.config.self && core_.peers.healthy(*it)) op.left.push_back(*it);
   }
+  // A host that joins is asked last, since no read asks it yet.
+  std::ranges::stable_partition(
+      op.left, [&](NodeId owner) { return !core_.placement.reading().keeps(owner, ItemKind::kRow, shard); });
   under_way_.emplace(id, std::move(op));
   ask_next(id);
 }
@@ -50,8 +54,8 @@ void Forwarder::ask_next(std::uint64_t id) {
 }
 
 void Forwarder::answered(std::uint64_t id, const Response<ForwardReply>& got) {
-  auto& asker = under_way_.at(id).asker;
-  asker.tried_before |= got.is_silent;
+  auto& op = under_way_.at(id);
+  op.asker.tried_before |= got.is_silent;
   if (!got) return ask_next(id);
   const auto* done = std::get_if<PutResult>(&got->answer);
   if (got.is_late && (done == nullptr || !done->unseen.empty())) return;
@@ -60,8 +64,19 @@ void Forwarder::answered(std::uint64_t id, const Response<ForwardReply>& got) {
   if (error != nullptr && std::find(kOfThatOwner.begin(), kOfThatOwner.end(), error->code) != kOfThatOwner.end()) {
     return ask_next(id);  // what one owner cannot take now another may
   }
-  core_.answer(id, asker, std::move(got->answer));
+  const auto shard = shard_of(op.request.volume, op.request.partition_key);
+  if (done != nullptr && done->degraded && core_.keeps(ItemKind::kRow, shard))
+    degraded_ms_[got.from] = core_.now.mono_ms;
+  core_.answer(id, op.asker, std::move(got->answer));
   under_way_.erase(id);
+}
+
+std::vector<NodeId> Forwarder::hosts_ahead() const {
+  std::vector<NodeId> out;
+  for (const auto& [node, at_ms] : degraded_ms_) {
+    if (!anti_entropy_.has_taken(node, at_ms + 1)) out.push_back(node);
+  }
+  return out;
 }
 
 bool ForwardsTaken::first_time(NodeId from, std::uint64_t id) {

@@ -4,6 +4,9 @@
 // The put goes to the first healthy owner, and to the next one when that does not answer. Retrying is safe, since a
 // request carries its events. An owner that did not answer may have done the put: from then on no error says that
 // nothing was done.
+//
+// A keeper reads its own puts from its own replica, even if they were degraded. One that has forwarded such a put may
+// lack it, and so may a whole quorum. So its reads also ask the owner that has done the put (hosts_ahead()).
 #pragma once
 
 #include <cstdint>
@@ -14,16 +17,19 @@
 #include <vector>
 
 #include "cluster/core/core.h"
+#include "cluster/core/upkeep/anti_entropy.h"
 
 namespace kinfs::cluster {
 
 class Forwarder {
  public:
   /// `coordinate` is called when no owner is left to ask: then this node coordinates the put itself.
-  Forwarder(Core& core, std::function<void(const Asker&, PutRequest)> coordinate)
-      : core_(core), coordinate_(std::move(coordinate)) {}
+  Forwarder(Core& core, const AntiEntropy& anti_entropy, std::function<void(const Asker&, PutRequest)> coordinate)
+      : core_(core), anti_entropy_(anti_entropy), coordinate_(std::move(coordinate)) {}
   void put(const Asker& asker, PutRequest request);
   std::size_t size() const { return under_way_.size(); }
+  /// Returns the owners that have done degraded puts for this keeper, and whose rows it has not taken since.
+  std::vector<NodeId> hosts_ahead() const;
 
  private:
   struct UnderWay {
@@ -37,8 +43,10 @@ class Forwarder {
   void answered(std::uint64_t id, const Response<ForwardReply>& got);
 
   Core& core_;
+  const AntiEntropy& anti_entropy_;
   std::function<void(const Asker&, PutRequest)> coordinate_;
   std::unordered_map<std::uint64_t, UnderWay> under_way_;
+  std::map<NodeId, std::int64_t> degraded_ms_;  // the time of the last degraded answer of each owner
 };
 
 /// Tells whether a forwarded request comes for the first time, so that each is carried out once at most. The network

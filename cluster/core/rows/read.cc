@@ -98,7 +98,11 @@ void ReadCoordinator::begin(const Asker& asker, std::variant<GetRequest, ScanReq
   const bool brings_together = core_.config.compare_interval_ms == 0;
   const auto& asked = brings_together ? op.keepers : op.owners;
   choose(op, shard, asked.size() - (here && contains(asked, core_.config.self) && has_all ? 1 : 0));
-  const bool all = brings_together || core_.random() % kAskAllOneIn == 0;
+  op.ahead = forwarder_.hosts_ahead();
+  for (const auto node : op.ahead) {
+    if (contains(op.keepers, node) && !contains(op.more, node) && core_.peers.healthy(node)) op.more.push_back(node);
+  }
+  const bool all = brings_together || core_.random() % kAskAllOneIn == 0 || !op.ahead.empty();
   const std::size_t needed = op.quorum - (here && owner ? 1 : 0);
   while (!op.more.empty() && (all || op.pending.size() < needed)) {
     const auto node = op.more.front();
@@ -239,7 +243,8 @@ void ReadCoordinator::settle(std::uint64_t id) {
   const bool differ = std::count_if(op.found.begin(), op.found.end(), [](const Found& f) { return !f.same; }) > 1;
   // Asks the rest when two replicas differ, or when too few are left for the quorum.
   if (differ || (!quorum && owners + op.pending.size() < op.quorum)) ask_rest(id, op);
-  if (!op.answered && (quorum || op.pending.empty())) {
+  const auto is_awaited = [&op](NodeId node) { return contains(op.pending.peers(), node); };
+  if (!op.answered && ((quorum && std::ranges::none_of(op.ahead, is_awaited)) || op.pending.empty())) {
     op.answered = true;
     ++answered_;
     // A later read here must show the same, whichever replicas it asks.

@@ -29,6 +29,7 @@
 #include "cluster/core/core.h"
 #include "cluster/core/leases/lease_holder.h"
 #include "cluster/core/reconcile.h"
+#include "cluster/core/rows/forward.h"
 #include "cluster/core/upkeep/horizon.h"
 
 namespace kinfs::cluster {
@@ -40,8 +41,8 @@ inline constexpr std::int64_t kLateShare = 4;
 
 class ReadCoordinator {
  public:
-  ReadCoordinator(Core& core, const Horizon& horizon, const LeaseHolder& leases)
-      : core_(core), horizon_(horizon), leases_(leases) {}
+  ReadCoordinator(Core& core, const Horizon& horizon, const LeaseHolder& leases, const Forwarder& forwarder)
+      : core_(core), horizon_(horizon), leases_(leases), forwarder_(forwarder) {}
   void get(const Asker& asker, GetRequest request);
   void scan(const Asker& asker, ScanRequest request);
   /// Asks further replicas for the reads that are slow.
@@ -67,6 +68,7 @@ class ReadCoordinator {
     std::vector<Found> found;
     OpenCalls pending;
     std::vector<NodeId> more;        // not asked yet
+    std::vector<NodeId> ahead;       // are waited for beyond the quorum (Forwarder::hosts_ahead)
     std::optional<Digest128> known;  // of the page that was found first
     bool told = false;               // the questions carry `known`
     LayoutId layout;                 // in which the quorum is counted
@@ -99,6 +101,7 @@ class ReadCoordinator {
   Core& core_;
   const Horizon& horizon_;
   const LeaseHolder& leases_;
+  const Forwarder& forwarder_;
   std::unordered_map<std::uint64_t, UnderWay> under_way_;
   std::map<NodeId, std::int64_t> took_;  // average time of recent answers, in 1/8 ms
   std::size_t answered_ = 0;             // entries of under_way_ whose asker has its answer
