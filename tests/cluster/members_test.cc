@@ -117,6 +117,8 @@ TEST_F(MembersTest, AHostWithAnEmptiedDiskThatWasTakenForLostSaysSo) {
     run();
     return answers.at(0);
   };
+  EXPECT_EQ(code_of(get()), Errc::kBusy) << "a mount asks again while the others may still answer";
+  now.mono_ms += 3000;
   EXPECT_EQ(code_of(get()), Errc::kUnavailable);
   Layouts layouts{first_layout(3, config.quorum.n, members), {}, {}};
   layouts.base.roles[config.self].part = Role::Part::kExcused;

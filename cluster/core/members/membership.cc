@@ -13,6 +13,7 @@ constexpr const char* kToReturn =
     "aside; do not delete it, since `kinfs export` can get unsent changes out of it";
 constexpr std::int64_t kAskPauseMs = 100;
 constexpr std::int64_t kSpreadMs = 2000;
+constexpr std::int64_t kFirstWordMs = 3000;  // after a start; a host that runs has answered by then
 constexpr std::size_t kMaxActive = 8;  // layouts; each write has to reach its quorum in all of them
 
 Error busy(std::string text) { return {Errc::kBusy, std::move(text)}; }
@@ -26,6 +27,7 @@ Role::Part part_of(const LayoutHistory& history, NodeId node) {
 
 void Membership::start(NodeMeta& meta) {
   const auto& config = core_.config;
+  started_ms_ = core_.now.mono_ms;
   const auto first = [&](std::uint64_t number, const std::vector<Member>& members,
                          PlacementRule rule = PlacementRule::kRing) {
     if (!config.roaming.empty()) rule = std::max(rule, PlacementRule::kRowsEverywhere);
@@ -74,7 +76,10 @@ std::optional<Error> Membership::serves_nothing() const {
         "this host left its cluster, or was taken for lost, and its data directory has been replaced since: " +
         std::string(kToReturn));
   }
-  if (!known()) return Error{Errc::kUnavailable, "this host has not yet heard from its cluster who the members are"};
+  if (!known()) {
+    return Error{core_.now.mono_ms - started_ms_ < kFirstWordMs ? Errc::kBusy : Errc::kUnavailable,
+                 "this host has not yet heard from its cluster who the members are"};
+  }
   if (part == Role::Part::kExcused) {
     return refused(
         "this host was taken for lost, and is no longer a member of its cluster. It still sends the changes that it "

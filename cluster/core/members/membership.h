@@ -37,7 +37,8 @@ class Membership {
   bool known() const { return history().head().id.number != 0; }
   /// Whether this node is a member in the latest layout.
   bool is_member() const { return history().is_member(core_.config.self); }
-  /// Returns why this host serves no requests now; nullopt when it serves them.
+  /// Returns why this host serves no requests now; nullopt when it serves them. In the first seconds without members
+  /// that is kBusy, so that clients ask again.
   std::optional<Error> serves_nothing() const;
   /// Whether this host is the only member, and no change of members is under way.
   bool is_alone() const;
@@ -124,6 +125,7 @@ class Membership {
   LayoutHistory on_disk_;
   std::uint64_t begun_ = 0, saved_ = 0;  // number of the last record whose save began, and of the last one on disk
   bool saving_ = true;
+  std::int64_t started_ms_ = 0;
   std::int64_t saved_ms_ = 0;   // when the last save began
   std::int64_t asked_ms_ = -1;  // when behind() last asked a node
   std::uint64_t head_since_ = 0;
