@@ -10,6 +10,7 @@
 #include "daemon/cli/backup/backup_log.h"
 #include "daemon/cli/backup/backup_sources.h"
 #include "daemon/cli/common/conflict_search.h"
+#include "daemon/cli/common/host_status.h"
 #include "daemon/cli/common/meter.h"
 #include "daemon/cli/common/process.h"
 #include "daemon/cli/files/ignored_files.h"
@@ -24,9 +25,6 @@ constexpr std::size_t kMostFailureBytes = 500;
 /// A file that a program replaces all the time may fail once without being damaged. A folder that has vanished may only
 /// have got another name.
 constexpr int kBackupAttempts = 2;
-
-/// Returns the command as a hint names it. Without its instance, it would reach the backup of another cluster.
-std::string backup_command() { return of_instance("kinfs", " --instance ") + " backup"; }
 
 /// Whether a program has removed the file after restic had listed it. restic's JSON cannot name a path that is not
 /// UTF-8.
@@ -80,8 +78,8 @@ Result<void> BackupRun::create_repository(const Restic& restic, const Error& abs
   if (options_.is_scheduled || (files_.knows_repository(repository_) && !options_.is_new)) {
     return fail(Errc::kUnavailable,
                 fmt::format("the repository {0} is out of reach; connect its disk or its server. If it is gone for "
-                            "good, run `{2} --new {0}`. {1}",
-                            pasteable(record_.repository), absent.text, backup_command()));
+                            "good, run `{2} backup --new {0}`. {1}",
+                            pasteable(record_.repository), absent.text, kinfs_command(socket_)));
   }
   auto made = restic.create();
   if (!made) return made;
@@ -150,8 +148,8 @@ Result<void> BackupRun::set_up_daily() {
                     fmt::join(command, " ")));
   } else {
     if (auto kept = host->first.keep_backup_timer(command); !kept) return kept;
-    fmt::print("A timer repeats this backup each day{}. `{} --stop` ends that.\n",
-               host->first.is_of_user() ? " while you are logged in" : "", backup_command());
+    fmt::print("A timer repeats this backup each day{}. `{} backup --stop` ends that.\n",
+               host->first.is_of_user() ? " while you are logged in" : "", kinfs_command(socket_));
   }
   if (record_.daily_since_ms == 0) record_.daily_since_ms = cluster::EventLoop::wall_ms();
   return end_daily_records(socket_, records_, record_.repository).and_then([this](int /*count*/) {

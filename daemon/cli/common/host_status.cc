@@ -114,10 +114,8 @@ std::string mount_command(const std::string& socket, const std::string& director
   if (found == of_user.end()) return "mount " + pasteable(directory);
   const auto& mount = found->second;
   if (!mount.unit.empty()) return fmt::format("systemctl{} restart {}", mount.is_own ? " --user" : "", mount.unit);
-  return fmt::format(
-      "{} mount {} {}{}",
-      socket == usual_socket() ? of_instance("kinfs", " --instance ") : "kinfs --socket " + pasteable(socket),
-      pasteable(mount.volume), pasteable(directory), mount.options.empty() ? "" : " -o " + pasteable(mount.options));
+  return fmt::format("{} mount {} {}{}", kinfs_command(socket), pasteable(mount.volume), pasteable(directory),
+                     mount.options.empty() ? "" : " -o " + pasteable(mount.options));
 }
 
 std::map<std::string, MountState> states_of_mounts(const std::string& socket, const UserMounts& of_user) {
@@ -170,6 +168,10 @@ std::string mount_words(MountState state, const std::string& directory, const st
 }
 
 }  // namespace
+
+std::string kinfs_command(const std::string& socket) {
+  return socket == usual_socket() ? of_instance("kinfs", " --instance ") : "kinfs --socket " + pasteable(socket);
+}
 
 void add_mount_status(Status& status, const std::string& socket) {
   auto& all = status.mounts.emplace();

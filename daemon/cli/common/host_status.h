@@ -10,6 +10,9 @@
 
 namespace kinfs::daemon {
 
+/// Returns "kinfs" with the options by which a command in a hint reaches the daemon at `socket`.
+std::string kinfs_command(const std::string& socket);
+
 /// Adds "mounts" to a daemon's status: those that use the daemon at `socket`, and those that should, by /etc/fstab or
 /// user_mounts.h. A mount that has failed or is missing needs attention, as do files that were meant for a mount and
 /// are not in it. Takes some seconds for each mount that does not answer.
