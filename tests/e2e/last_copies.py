@@ -262,6 +262,7 @@ class OneServer(howto.Reader):
         self.assertFalse(self.desktop.status()["tasks"])
         self.assertIn(b"server does not answer", waited.stderr)
         self.hosts.heal(self.server)
+        wait_until(lambda: all(host["state"] == "up" for host in self.server.status()["hosts"]), 30, self.server.status)
         self.desktop.must("kinfs", "history", "--days", "0")
         self.says(self.desktop.run(*roam), REFUSED, "/film", "--drop-history")
         self.desktop.must("kinfs", "history", "--days", "30")
