@@ -237,5 +237,22 @@ TEST(ASealedServer, TakesNoWritesOfItsClientsOrOfALaptop) {
   wait();
 }
 
+TEST(ASealedServer, IsNotIdleWhileRowsWaitForTheLaptop) {
+  World world({.hosts = 2, .rule = kLatestRule, .roaming = 1, .reads = kLatestLevel, .has_files = true});
+  const auto wait = [&] { world.run_until(world.now_us() + 5'000'000); };
+  SimMount server(world, 0, [](const RowKey&, const Row&) {});
+  wait();
+  auto& host = world.daemon_of(0);
+  host.add<daemon::SealKeeper>(host.node(), std::bind_front(&cluster::Node::set_sealed, &host.node()),
+                               [](std::uint64_t) { return true; });
+  const auto seal = [&] { return run_to_end(world, ask_daemon(world, 0, daemon::kSealCommand, {})).value(); };
+  ASSERT_TRUE(run_to_end(world, server.save(fs::kRootNode, "own", "own", {})));
+  EXPECT_EQ(seal(), R"({"was_sealed": false, "is_idle": false})");
+  wait();
+  EXPECT_EQ(seal(), R"({"was_sealed": true, "is_idle": true})");
+  server.unmount();
+  wait();
+}
+
 }  // namespace
 }  // namespace kinfs::sim
