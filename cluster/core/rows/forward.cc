@@ -54,8 +54,8 @@ void Forwarder::ask_next(std::uint64_t id) {
 }
 
 void Forwarder::answered(std::uint64_t id, const Response<ForwardReply>& got) {
-  auto& op = under_way_.at(id);
-  op.asker.tried_before |= got.is_silent;
+  auto& asker = under_way_.at(id).asker;
+  asker.tried_before |= got.is_silent;
   if (!got) return ask_next(id);
   const auto* done = std::get_if<PutResult>(&got->answer);
   if (got.is_late && (done == nullptr || !done->unseen.empty())) return;
@@ -64,17 +64,15 @@ void Forwarder::answered(std::uint64_t id, const Response<ForwardReply>& got) {
   if (error != nullptr && std::find(kOfThatOwner.begin(), kOfThatOwner.end(), error->code) != kOfThatOwner.end()) {
     return ask_next(id);  // what one owner cannot take now another may
   }
-  const auto shard = shard_of(op.request.volume, op.request.partition_key);
-  if (done != nullptr && done->degraded && core_.keeps(ItemKind::kRow, shard))
-    degraded_ms_[got.from] = core_.now.mono_ms;
-  core_.answer(id, op.asker, std::move(got->answer));
+  if (done != nullptr && done->degraded && core_.is_full(core_.config.self)) degraded_ms_[got.from] = core_.now.mono_ms;
+  core_.answer(id, asker, std::move(got->answer));
   under_way_.erase(id);
 }
 
 std::vector<NodeId> Forwarder::hosts_ahead() const {
   std::vector<NodeId> out;
   for (const auto& [node, at_ms] : degraded_ms_) {
-    if (!anti_entropy_.has_taken(node, at_ms + 1)) out.push_back(node);
+    if (core_.peers.healthy(node) && !anti_entropy_.has_taken(node, at_ms + 1)) out.push_back(node);
   }
   return out;
 }

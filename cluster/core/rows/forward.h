@@ -5,8 +5,8 @@
 // request carries its events. An owner that did not answer may have done the put: from then on no error says that
 // nothing was done.
 //
-// A keeper reads its own puts from its own replica, even if they were degraded. One that has forwarded such a put may
-// lack it, and so may a whole quorum. So its reads also ask the owner that has done the put (hosts_ahead()).
+// A keeper reads its own puts from its own replica, even if they were degraded. A full one may lack such a put,
+// and so may a whole quorum. So its reads also ask the owner that has done the put (hosts_ahead()).
 #pragma once
 
 #include <cstdint>
@@ -28,7 +28,8 @@ class Forwarder {
       : core_(core), anti_entropy_(anti_entropy), coordinate_(std::move(coordinate)) {}
   void put(const Asker& asker, PutRequest request);
   std::size_t size() const { return under_way_.size(); }
-  /// Returns the owners that have done degraded puts for this keeper, and whose rows it has not taken since.
+  /// Returns the healthy owners that have done degraded puts while this host was full, and whose rows it has not taken
+  /// since. It compares with all others when it has room again.
   std::vector<NodeId> hosts_ahead() const;
 
  private:

@@ -99,8 +99,9 @@ void ReadCoordinator::begin(const Asker& asker, std::variant<GetRequest, ScanReq
   const auto& asked = brings_together ? op.keepers : op.owners;
   choose(op, shard, asked.size() - (here && contains(asked, core_.config.self) && has_all ? 1 : 0));
   op.ahead = forwarder_.hosts_ahead();
+  std::erase_if(op.ahead, [&op](NodeId node) { return !contains(op.keepers, node); });
   for (const auto node : op.ahead) {
-    if (contains(op.keepers, node) && !contains(op.more, node) && core_.peers.healthy(node)) op.more.push_back(node);
+    if (!contains(op.more, node)) op.more.push_back(node);
   }
   const bool all = brings_together || core_.random() % kAskAllOneIn == 0 || !op.ahead.empty();
   const std::size_t needed = op.quorum - (here && owner ? 1 : 0);
