@@ -170,7 +170,7 @@ std::string mount_words(MountState state, const std::string& directory, const st
 }  // namespace
 
 std::string kinfs_command(const std::string& socket) {
-  return socket == usual_socket() ? of_instance("kinfs", " --instance ") : "kinfs --socket " + pasteable(socket);
+  return of_instance("kinfs", " --instance ") + (socket == usual_socket() ? "" : " --socket " + pasteable(socket));
 }
 
 void add_mount_status(Status& status, const std::string& socket) {
