@@ -213,7 +213,7 @@ Session::~Session() {
 }
 
 Result<void> Session::change_member(const cluster::ChangeMemberRequest& change) {
-  constexpr std::int64_t kPatienceMs = 2000;
+  constexpr std::int64_t kPatienceMs = 4000;  // longer than a daemon without members calls itself busy
   Result<void> changed;
   wait_until(kPatienceMs, [&] {
     changed = call([&](cluster::SocketClient& c) { return c.change_member(change); });
