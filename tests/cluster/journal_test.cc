@@ -120,6 +120,25 @@ TEST_F(JournalTest, AFullHostIsNotSentAllBlocksBeforeTheOtherIsTried) {
   EXPECT_LT(refused, 100);
 }
 
+TEST_F(JournalTest, BlocksKeepTheirOrderAfterAShortCut) {
+  const auto first = store_block("first");
+  ASSERT_TRUE(next<WriteBlock>());
+  EXPECT_FALSE(next<WriteBlock>(50));
+  const auto second = store_block("second");
+  ASSERT_TRUE(next<WriteBlock>());
+  // Both are lost, and the time of the first one runs out.
+  for (int ticks = 0; ticks < 60; ++ticks) {
+    hear_peers();
+    tick();
+  }
+  const auto third = store_block("third");
+  for (const auto& key : {first, second, third}) {
+    const auto block = next<WriteBlock>().value();
+    EXPECT_EQ(std::get<WriteBlock>(block.body).key, key);
+    receive(block.to, block.id, WriteBlockReply{});
+  }
+}
+
 TEST_F(JournalTest, WhatNobodyTakesNowKeepsItsPlace) {
   put("a", {}, {version("v")});
   put("b", {}, {version("v")});

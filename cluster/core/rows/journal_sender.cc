@@ -25,6 +25,7 @@ constexpr std::size_t kManyBlocks = 32;         // that wait
 constexpr std::uint64_t kSlowBlockMs = 2000;    // since it was put
 constexpr std::size_t kSlowBytes = 128 << 10;   // under way
 constexpr std::uint64_t kAhead = 0;             // the number of a row that goes without its entry
+constexpr std::uint64_t kNoMoreBlocks = UINT64_MAX;  // until none is under way
 }  // namespace
 
 bool JournalSender::idle() const {
@@ -133,6 +134,7 @@ void JournalSender::send_blocks() {
     if (block->second.call.empty()) send_block(blocks_.extract(block).mapped().hint);
   }
   if (blocks_.empty()) blocks_after_ = 0;
+  if (blocks_after_ == kNoMoreBlocks) return;
   const auto page = unsent_blocks(blocks_after_, kMostBlocks - blocks_.size());
   if (!page) return;
   if (page->empty() && blocks_.empty()) window_.restart();
@@ -482,7 +484,8 @@ void JournalSender::delivered(Batch batch) {
 
 bool JournalSender::not_delivered(const Outcome& got) {
   if (got.is_silent) {
-    blocks_after_ = 0;
+    // The blocks under way may be lost too, and a patch that passes its base has to go whole.
+    blocks_after_ = kNoMoreBlocks;
     window_.restart();
     last_row_bytes_ = 0;
     if (core_.peers.healthy(got.from) && std::exchange(doubled_in_, core_.round()) != core_.round())
