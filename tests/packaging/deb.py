@@ -209,9 +209,9 @@ class DebTest(unittest.TestCase):
     def test_a_removal_stops_and_a_purge_leaves_data_and_key(self):
         root = self.fresh_root()
         with open(f"{root}/proc/mounts", "w", encoding="utf-8") as out:
-            out.write("home /srv/shared fuse.kinfs rw 0 0\nwork /srv/it's\\040100 fuse.kinfs rw 0 0\n")
+            out.write("home /srv/Büro fuse.kinfs rw 0 0\nwork /srv/it's\\040100 fuse.kinfs rw 0 0\n")
         said, calls = self.script("prerm", "remove", root=root)
-        self.assertIn("  umount '/srv/shared'\n  umount '/srv/it'\\''s 100'\n", said)
+        self.assertIn("  umount '/srv/Büro'\n  umount '/srv/it'\\''s 100'\n", said)
         self.assertIn("deb-systemd-invoke stop kinfsd.service", calls)
         self.assertEqual(self.script("prerm", "upgrade", VERSION, root=root), ("", ""))
         os.makedirs(f"{root}/var/lib/kinfs/rows")
