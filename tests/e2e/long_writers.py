@@ -188,9 +188,13 @@ class Near(LabTest):
         with self.start(1) as writer:
             self.execute(writer, "insert into t values('first')")
             self.arrive(1, 3)
-            self.use(3, "select * from t")
-            self.arrive(3, 1)
-            wait_until(lambda: not os.path.exists(self.path(1, "c.db-wal")), 5, "the log has gone")
+
+            def reader_removes_the_log():
+                # The writer's mount puts the files once more after a second. A reader across that leaves the log.
+                self.use(3, "select * from t")
+                self.arrive(3, 1)
+                return not os.path.exists(self.path(1, "c.db-wal"))
+            wait_until(reader_removes_the_log, 10, "the log has gone")
             self.execute(writer, "insert into t values('second')")
             writer.kill()
         wait_until(lambda: os.path.exists(self.path(1, "c.db-wal")), 5, "the log is back")
