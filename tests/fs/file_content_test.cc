@@ -334,6 +334,7 @@ TEST_F(FileContentTest, EditsStayEditsWhileNoBlockGetsThrough) {
   cluster.fail_block_puts(Errc::kNoSpace, 100);
   EXPECT_EQ(cluster.wait(f.seal(e, true)).error().code, Errc::kNoSpace);
   EXPECT_LE(f.held_bytes(), (66 + 2 * kBlocksInFlight) * kBlockBytes);
+  cluster.run();  // the puts under way would leak their coroutines
 }
 
 TEST_F(FileContentTest, ATruncationFindsRoomForItsPathAfterWritesToManySpans) {
