@@ -89,12 +89,6 @@ class Roaming(Near):
     options = ("--roaming",)
     absent = 2  # the writer
 
-    def test_log(self):
-        # The bound leaves out the versions that the history keeps. Beside a journal, tiny writes have no room for them.
-        e2e.kinfs("history", self.path(2), "--days", "0")
-        self.addCleanup(e2e.kinfs, "history", self.path(2), "--days", "30")
-        super().test_log()
-
 
 if __name__ == "__main__":
     e2e.main()
