@@ -139,6 +139,52 @@ TEST_F(JournalTest, BlocksKeepTheirOrderAfterAShortCut) {
   }
 }
 
+TEST_F(JournalTest, SmallBlocksLeaveWithTheirRowAndLargeOnesAtOnce) {
+  const auto small = store_block();
+  const auto large = store_block(Bytes(64 << 10, 'x'));
+  put("k", {}, {version("v")});
+  const auto first = next<WriteBlock>().value();
+  const auto second = next<WriteBlock>().value();
+  receive(second.to, second.id, WriteBlockReply{});
+  EXPECT_FALSE(disk.has_hint(kJournal, large));
+  receive(first.to, first.id, WriteBlockReply{});
+  const auto row = part(10).value();
+  EXPECT_TRUE(disk.has_hint(kJournal, small));
+  receive(row.to, row.id, WriteRowsReply{});
+  EXPECT_EQ(node->only_here(), 0U);
+}
+
+TEST_F(JournalTest, ABlockWithoutARowLeavesSoonAndGoesOnce) {
+  store_block();
+  const auto block = next<WriteBlock>().value();
+  receive(block.to, block.id, WriteBlockReply{});
+  EXPECT_FALSE(next<WriteBlock>(40));
+  EXPECT_EQ(node->only_here(), 0U);
+}
+
+TEST_F(JournalTest, ASmallBlockLeavesAtOnceWhileALineLags) {
+  store_block();
+  const auto block = next<WriteBlock>().value();
+  EXPECT_FALSE(next<WriteBlock>(50));
+  // The pings of that half second have ids near that of the block.
+  for (auto id = block.id - 100; id < block.id + 100; ++id) receive(NodeId{3}, id, Pong{});
+  receive(block.to, block.id, WriteBlockReply{});
+  EXPECT_EQ(node->only_here(), 0U);
+}
+
+TEST_F(JournalTest, ABlockGoesAgainIfTheDiskKeepsItsEntry) {
+  store_block();
+  const auto block = next<WriteBlock>().value();
+  disk.full = true;
+  receive(block.to, block.id, WriteBlockReply{});
+  const auto again = next<WriteBlock>();
+  ASSERT_TRUE(again);
+  disk.full = false;
+  receive(again->to, again->id, WriteBlockReply{});
+  EXPECT_FALSE(next<WriteBlock>(40));
+  EXPECT_EQ(node->only_here(), 0U);
+}
+
 TEST_F(JournalTest, WhatNobodyTakesNowKeepsItsPlace) {
   put("a", {}, {version("v")});
   put("b", {}, {version("v")});

@@ -29,7 +29,7 @@ constexpr std::uint64_t kNoMoreBlocks = UINT64_MAX;  // until none is under way
 }  // namespace
 
 bool JournalSender::idle() const {
-  if (!rows_.empty() || !blocks_.empty()) return false;
+  if (!rows_.empty() || !blocks_.empty() || !drops_.empty()) return false;
   if (!core_.roams() || core_.store.hint_count(kJournal) == 0) return true;
   const auto gate = choose_gate();
   if (!gate || (carrier_ && has_sent_all())) return true;
@@ -67,8 +67,12 @@ Result<std::vector<Hint>> JournalSender::unsent_rows(std::uint64_t after, std::s
 }
 
 Result<std::vector<BlockHint>> JournalSender::unsent_blocks(std::uint64_t after, std::size_t limit) const {
+  const auto is_done = [this](std::uint64_t sequence) {
+    return notes_.left.has(sequence) ||
+           std::ranges::count(drops_.drop_block_hints, sequence, &BlockHint::sequence) != 0;
+  };
   return block_cursor_.next<BlockHint>(after, limit, std::bind_front(&Reader::block_hints, &core_.store, kJournal),
-                                       std::bind_front(&LeftEntries::has, &notes_.left));
+                                       is_done);
 }
 
 /// Those that can be reached.
@@ -104,6 +108,8 @@ std::optional<NodeId> JournalSender::choose_gate() const {
 CallTerms JournalSender::terms() const { return {.least_wait_ms = patience_ms_}; }
 
 void JournalSender::tick() {
+  // The store shows these entries until the next tick, which the save asks for.
+  if (!drops_.empty() && core_.now.mono_ms >= drop_by_ms_) return save_drops();
   if (!core_.roams() || core_.store.hint_count(kJournal) == 0) {
     rows_.cancel();
     rewind();
@@ -438,7 +444,6 @@ void JournalSender::rows_answered(const std::vector<Hint>& hints, const std::vec
     if (is_alone && is_for_good) rows_after_ = hints.back().sequence;
     return;
   }
-  Batch batch;
   for (std::size_t i = 0; i < hints.size(); ++i) {
     if (hints[i].sequence == kAhead) continue;
     const bool is_unopened = unopened_.contains(hints[i].key);
@@ -446,14 +451,15 @@ void JournalSender::rows_answered(const std::vector<Hint>& hints, const std::vec
     if (!stays) sent_guards_.erase(hints[i].key);
     openings_.remove(hints[i].key);
     if (std::ranges::binary_search(got->withheld, writes[i])) {
-      withhold(batch, hints[i]);
+      withhold(drops_, hints[i]);
       continue;
     }
     if (is_unopened) openings_.add(hints[i]);
-    stays ? row_cursor_.done(hints[i].sequence) : batch.drop_hints.push_back(hints[i]);
+    stays ? row_cursor_.done(hints[i].sequence) : drops_.drop_hints.push_back(hints[i]);
   }
   most_rows_ = most_rows_ * 2 >= kMostRows ? 0 : most_rows_ * 2;
-  delivered(std::move(batch));
+  delivered();
+  save_drops();
 }
 
 void JournalSender::block_answered(const BlockHint& hint, std::size_t bytes, const Outcome& got) {
@@ -462,10 +468,14 @@ void JournalSender::block_answered(const BlockHint& hint, std::size_t bytes, con
     window_.answered(bytes, got.took_ms);
     if (remembered_) remembered_->awaited.erase(hint.key);
     if (!notes_.left.empty()) passing_after_ = 0;  // its file may pass now
-    Batch batch;
-    keeps_entries() ? block_cursor_.done(hint.sequence) : batch.drop_block_hints.push_back(hint);
-    if (!carrier_) notes_.spared.delivered(hint, batch);
-    delivered(std::move(batch));
+    if (drops_.empty()) drop_by_ms_ = core_.now.mono_ms + kGatherMs;
+    keeps_entries() ? block_cursor_.done(hint.sequence) : drops_.drop_block_hints.push_back(hint);
+    if (!carrier_) notes_.spared.delivered(hint, drops_);
+    delivered();
+    // A write may wait for the room of a large block. On a line that lags, comparisons wait for all entries of blocks.
+    const bool is_awaited =
+        bytes > kSmallPatchBytes || std::ranges::any_of(core_.peers.reached(), std::bind_front(&Core::lags, &core_));
+    is_awaited || drops_.drop_block_hints.size() >= kMostBlocks ? save_drops() : core_.tick_soon();
   } else {
     if (got.error->code == Errc::kNoSpace) next_offer_ms_ = core_.now.mono_ms + kOfferAgainMs;
     not_delivered(got);
@@ -473,13 +483,18 @@ void JournalSender::block_answered(const BlockHint& hint, std::size_t bytes, con
   window_.ended(bytes);
 }
 
-void JournalSender::delivered(Batch batch) {
+void JournalSender::delivered() {
   refused_by_.clear();
   obstacle_.reset();
   patience_ms_ = core_.config.request_timeout_ms;
   if (!carrier_) core_.journal_moves();
-  core_.count(&Counters::hints_delivered, batch.drop_hints.size() + batch.drop_block_hints.size());
-  core_.save(core_.new_id(), std::move(batch));
+}
+
+void JournalSender::save_drops() {
+  core_.count(&Counters::hints_delivered, drops_.drop_hints.size() + drops_.drop_block_hints.size());
+  const auto origin = core_.new_id();
+  if (!drops_.drop_block_hints.empty()) core_.on_save_failure(origin, [this](const Error&) { rewind_blocks(); });
+  core_.save(origin, std::exchange(drops_, {}));
 }
 
 bool JournalSender::not_delivered(const Outcome& got) {

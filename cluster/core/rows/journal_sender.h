@@ -2,6 +2,7 @@
 //
 // All of it goes to one host, the *gate*. That is the near host that reaches most others, which passes it on
 // (relay.h). An entry leaves the journal when the gate and the owners that it reaches have it on their disks.
+// The entries of small blocks leave with those of the next rows, or after kGatherMs, which saves a write for each.
 //
 // A roaming gate is a carrier (carrier.h). Entries stay in the journal when it has them. It may have many of the blocks
 // already, so each is offered before it is sent.
@@ -149,7 +150,9 @@ class JournalSender {
   void rows_answered(const std::vector<Hint>& hints, const std::vector<std::uint32_t>& writes,
                      const Response<WriteRowsReply>& got);
   void block_answered(const BlockHint& hint, std::size_t bytes, const Outcome& got);
-  void delivered(Batch batch);
+  void delivered();
+  /// Entries whose drop the disk refuses are sent again.
+  void save_drops();
   /// Chooses when and where the journal goes on. Returns whether all gates have refused.
   bool not_delivered(const Outcome& got);
 
@@ -168,6 +171,8 @@ class JournalSender {
   std::set<RowKey> unopened_;                  // the rows of the last message that lack their openings
   std::map<RowKey, Row> sent_guards_;          // under way or taken in that state
   std::map<std::uint64_t, SentBlock> blocks_;  // by the numbers of their entries
+  Batch drops_;  // of small blocks that the gate has; they are saved with those of rows, or by drop_by_ms_
+  std::int64_t drop_by_ms_ = 0;
   Window window_{Window::kForBlocks};
   std::size_t last_row_bytes_ = 0;   // of the last batch
   bool was_full_ = false;            // the last batch
