@@ -20,6 +20,10 @@ std::uint64_t saturated(std::uint64_t counter) { return std::min(counter, Dot::k
 NodeMeta DotSource::start(const std::optional<NodeMeta>& stored, const NodeConfig& config, Time now, bool has_blocks) {
   const auto wall_ms = now.wall_ms;
   if (stored) meta_ = *stored;
+  if (meta_.counter_reserved >= Dot::kFirstUndated) {  // only by mistake: the numbers begin as on an emptied disk
+    meta_.counter_reserved = meta_.counter_erased = 0;
+    meta_.run.clear();
+  }
   age_before_ = meta_.age_ms = std::max<std::uint64_t>(1, meta_.age_ms);
   started_ms_ = now.real_ms();
   meta_.node = config.self;

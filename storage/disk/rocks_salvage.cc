@@ -185,9 +185,8 @@ class Salvage {
     if (!at || !row) return;  // scrub finds it
     if (!at->sort_key.empty())
       batch_.Merge(families_[kStats], key.substr(0, key.size() - at->sort_key.size()), encode_stat(stat_of(*row)));
+    if (meta_) meta_->counter_reserved = std::max(meta_->counter_reserved, row->context.counter_of(meta_->node) + 1);
     for (const auto& version : row->versions) {
-      if (meta_ && version.dot.node == meta_->node)
-        meta_->counter_reserved = std::max(meta_->counter_reserved, version.dot.counter + 1);
       if (!version.tree) continue;
       const TreeRef ref{*version.tree, *at};
       batch_.Put(families_[kRefs], tree_ref_key(ref), encode_tree_ref(ref));

@@ -611,6 +611,21 @@ TEST_F(CoreTest, AFreshDirectoryDoesNotUseTheNumbersOfAFormerOne) {
   }
 }
 
+TEST_F(CoreTest, AHostWhoseNumbersAreUsedUpWritesAgainAfterAStart) {
+  config.quorum = {1, 1, 1};
+  config.members.resize(1);
+  start();
+  const auto first = std::get<PutResult>(put("a", {}, {version("v")})).rows.front().added.front();
+  auto meta = disk.meta()->value();
+  meta.counter_reserved = meta.counter_erased = meta.counter_floor = Dot::kFirstUndated;
+  ASSERT_TRUE(disk.apply({.meta = meta}));
+  now.wall_ms += 1000;
+  start();
+  const auto done = put("b", {}, {version("w")});
+  ASSERT_TRUE(std::holds_alternative<PutResult>(done));
+  EXPECT_FALSE(std::get<PutResult>(done).rows.front().context.covers(first));
+}
+
 TEST_F(CoreTest, NoStartVouchesForWhatWasBeforeIt) {
   config.quorum = {1, 1, 1};
   config.members.resize(1);

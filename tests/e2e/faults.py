@@ -282,10 +282,11 @@ class DamagedTable(LabTest):
         e2e.kinfs("scrub", env=env, timeout=60)
 
     def alone(self):
-        """Checks that host 2 has all files without the other hosts."""
+        """Checks that host 2 has all files without the other hosts, and takes a write."""
         for host in (1, 3):
             self.lab.lab("kill", host)
         self.holds_all([2])
+        write(self.lab.at(2, self.folder + ".repaired"), "written after the repair\n")
         for host in (1, 3):
             self.lab.lab("start", host)
 

@@ -201,6 +201,13 @@ TEST_F(DamagedDatabase, IsWrittenAnewWithAllThatCanBeRead) {
   EXPECT_FALSE(stdfs::exists(path + "/db.damaged"));
 }
 
+TEST_F(DamagedDatabase, TheMarkOfAnUndatedDotIsNoPartOfItsCounter) {
+  ASSERT_TRUE(open_rocks(path)->apply({.rows = {{key_of(0), sample_row(Dot::kFirstUndated + 2 * kRows, "undated")}}}));
+  damage(value_of(1), {0.5});
+  ASSERT_TRUE(RocksStore::salvage(path, [] {}));
+  EXPECT_EQ(open_rocks(path)->meta()->value().counter_reserved, 2 * kRows + 1);
+}
+
 TEST_F(DamagedDatabase, SectorsThatTheDiskDoesNotGiveAreDamageToo) {
   sectors_fail = true;
   const auto left = whole(*open_rocks(path), {});
