@@ -20,8 +20,8 @@ std::uint64_t saturated(std::uint64_t counter) { return std::min(counter, Dot::k
 NodeMeta DotSource::start(const std::optional<NodeMeta>& stored, const NodeConfig& config, Time now, bool has_blocks) {
   const auto wall_ms = now.wall_ms;
   if (stored) meta_ = *stored;
-  if (meta_.counter_reserved >= Dot::kFirstUndated) {  // only by mistake: the numbers begin as on an emptied disk
-    meta_.counter_reserved = meta_.counter_erased = 0;
+  if (meta_.counter_reserved >= Dot::kFirstUndated) {  // only by mistake: no host gets even half as far
+    meta_.counter_reserved = meta_.counter_erased = Dot::kFirstUndated / 2;
     meta_.run.clear();
   }
   age_before_ = meta_.age_ms = std::max<std::uint64_t>(1, meta_.age_ms);

@@ -619,11 +619,11 @@ TEST_F(CoreTest, AHostWhoseNumbersAreUsedUpWritesAgainAfterAStart) {
   auto meta = disk.meta()->value();
   meta.counter_reserved = meta.counter_erased = meta.counter_floor = Dot::kFirstUndated;
   ASSERT_TRUE(disk.apply({.meta = meta}));
-  now.wall_ms += 1000;
   start();
-  const auto done = put("b", {}, {version("w")});
+  const auto done = put("a", {}, {version("w")});
   ASSERT_TRUE(std::holds_alternative<PutResult>(done));
-  EXPECT_FALSE(std::get<PutResult>(done).rows.front().context.covers(first));
+  EXPECT_GT(std::get<PutResult>(done).rows.front().added.front().counter, first.counter);
+  EXPECT_FALSE(names_partition(disk.meta()->value().incomplete, partition_of(VolumeId{2}, "p")));
 }
 
 TEST_F(CoreTest, NoStartVouchesForWhatWasBeforeIt) {
