@@ -7,7 +7,7 @@ namespace {
 
 // More keys in kMeta. Earlier releases read kMetaKey alone, and refuse new fields in their records.
 constexpr ByteView kContactsKey = "contacts", kLevelWordsKey = "levels";
-constexpr ByteView kDatesKey = "dates", kDatesSumKey = "dates-sum";
+constexpr ByteView kDatesSumKey = "dates-sum";
 
 }  // namespace
 

@@ -11,6 +11,9 @@
 
 namespace kinfs {
 
+/// The key of NodeMeta::dates.
+inline constexpr ByteView kDatesKey = "dates";
+
 /// Returns the value of a key in that family; nullopt if there is none.
 using ReadMetaKey = std::function<Result<std::optional<Bytes>>(ByteView key)>;
 

@@ -48,6 +48,9 @@ class RocksOffline : public OfflineStore {
 
   const RawFiles& files() const override { return files_; }
   Result<NodeMeta> meta() const override { return read(RawFamily::kMeta, kMetaKey).and_then(decode_meta); }
+  bool has_latest_meta() const override {
+    return !files_.has_lost_writes() && read(RawFamily::kMeta, kMetaKey, Trust::kSound).has_value();
+  }
   std::pair<Row, Trust> get(const RowKey& key) const override;
   Result<PartitionStat> stat(VolumeId volume, ByteView partition_key) const override {
     const auto value = read(RawFamily::kStats, row_key_prefix(volume, partition_key));

@@ -45,6 +45,8 @@ class OfflineStore {
   virtual const RawFiles& files() const = 0;
   /// Fails with kNotFound if no node has run on the directory.
   virtual Result<NodeMeta> meta() const = 0;
+  /// False if meta() may return an earlier state of the record, because a later one is damaged or lost.
+  virtual bool has_latest_meta() const = 0;
   /// A row that is damaged, or may be lost, is empty.
   virtual std::pair<Row, Trust> get(const RowKey& key) const = 0;
   /// These two answer as those of Reader (store.h).

@@ -14,6 +14,7 @@
 #include "storage/disk/raw_files.h"
 #include "storage/disk/rocks_index.h"
 #include "storage/disk/rocks_marks.h"
+#include "storage/disk/rocks_meta.h"
 #include "storage/disk/rocks_options.h"
 #include "storage/disk/rocks_page_sums.h"
 #include "storage/disk/rocks_patches.h"
@@ -197,12 +198,14 @@ class Salvage {
   /// not find the number of their start in it.
   void add_record() {
     constexpr std::uint64_t kMostLostStarts = 1000;
-    bool is_latest = !old_.files().has_lost_writes();
-    old_.files().find(RawFamily::kMeta, kMetaKey,
-                      [&](ByteView, ByteView, Trust trust) { is_latest &= trust == Trust::kSound; });
+    const bool is_latest = old_.has_latest_meta();
     if (!is_latest) meta_->boot += kMostLostStarts;
     for (std::uint16_t p = 0; !is_latest && p < kPartitions; ++p) out_.partitions.insert(p);
     put(families_[kMeta], kMetaKey, encode_meta(after_damage(*meta_, out_.partitions)));
+    // No other host may have the ranges of this one's undated dots yet.
+    old_.files().find(RawFamily::kMeta, kDatesKey, [this](ByteView key, ByteView value, Trust trust) {
+      if (trust != Trust::kDamaged) put(families_[kMeta], key, value);
+    });
   }
 
   bool lacks_what_others_were_to_be_given() const {

@@ -5,7 +5,8 @@ add_executable(daemon_test serve/admin_test.cc host/status/attention_test.cc cli
                cli/session_test.cc serve/host_log_test.cc cli/typed_input_test.cc host/past/history_test.cc
                host/past/peers_test.cc cli/meter_test.cc serve/key_change_test.cc host/host_test.cc
                find/address_book_test.cc serve/scrub_place_test.cc host/restart_test.cc)
-target_sources(daemon_test PRIVATE cli/last_copies_test.cc host/endpoint_test.cc base/status_test.cc)
+target_sources(daemon_test PRIVATE cli/last_copies_test.cc host/endpoint_test.cc base/status_test.cc
+               serve/lost_folders_test.cc)
 target_link_libraries(daemon_test PRIVATE kinfs_cli GTest::gtest_main)
 gtest_discover_tests(daemon_test PROPERTIES TIMEOUT 60)
 target_sources(daemon_test PRIVATE ../fs/fake_client.cc host/past/conflicts_test.cc host/past/linked_files_test.cc

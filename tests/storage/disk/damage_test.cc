@@ -208,6 +208,16 @@ TEST_F(DamagedDatabase, TheMarkOfAnUndatedDotIsNoPartOfItsCounter) {
   EXPECT_EQ(open_rocks(path)->meta()->value().counter_reserved, 2 * kRows + 1);
 }
 
+TEST_F(DamagedDatabase, TheDatesOfUndatedDotsAreKept) {
+  auto meta = open_rocks(path)->meta()->value();
+  const DotDates::Range range{{NodeId{1}, Dot::kFirstUndated, Dot::kFirstUndated + kRows}};
+  ASSERT_TRUE(meta.dates.merge({&range, 1}));
+  ASSERT_TRUE(open_rocks(path)->apply({.meta = meta}));
+  damage(value_of(1), {0.5});
+  ASSERT_TRUE(RocksStore::salvage(path, [] {}));
+  EXPECT_NE(open_rocks(path)->meta()->value().dates.find(range.dots), nullptr);
+}
+
 TEST_F(DamagedDatabase, SectorsThatTheDiskDoesNotGiveAreDamageToo) {
   sectors_fail = true;
   const auto left = whole(*open_rocks(path), {});
