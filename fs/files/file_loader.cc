@@ -59,6 +59,10 @@ bool has_same_bytes(const OpenFile& file, const Shown& shown) {
          content_digest(shown.entry) == content_digest(file.shown()->entry);
 }
 
+bool stands_on(const OpenFile& file, const ReadHistory::Seen& seen) {
+  return seen.shown.name == file.shown()->name && seen.dots.size() == file.shown()->dots.size();
+}
+
 /// Whether `state` is later than the one that `file` is based on. A read may miss what was written a moment ago.
 bool is_later(const RowState& state, const OpenFile& file) {
   return !file.base() || file.base()->row.context.compare(state.row.context) == std::partial_ordering::less;
@@ -151,12 +155,16 @@ bool FileLoader::has_read_older(const OpenFile& file, const Caller& caller) {
   return seen && is_edited_since(*file.shown(), seen->shown);
 }
 
+bool FileLoader::has_read_other(const OpenFile& file, const Caller& caller) {
+  const auto seen = file.shown() && file.base() ? seen_by(file, caller) : std::nullopt;
+  return seen && !stands_on(file, *seen);
+}
+
 bool FileLoader::rebase(OpenFile& file, const Caller& caller) {
   if (!file.shown() || !file.base()) return true;  // the process may have read it
   const auto seen = seen_by(file, caller);
   if (!seen) return false;
-  if (seen->shown.name == file.shown()->name && seen->dots.size() == file.shown()->dots.size()) return true;
-  file.go_back_to(*seen);
+  if (!stands_on(file, *seen)) file.go_back_to(*seen);
   return true;
 }
 
@@ -304,6 +312,7 @@ Task<Unit> FileLoader::follow(FilePtr file, bool has_lock) {
   }
   const auto moved = co_await find_moved(where_to_look(at, **row, *file), file->entry().file_id);
   if (!moved || moved->at == at || !may()) co_return Unit{};
+  if (moved->shown.facts.is_backup && file->may_be_outdated()) co_return Unit{};  // the editor will remove that
   files_.move(file, moved->at, moved->shown.name);
   shared_.inodes.move(file->node(), Place{file->entry().type, file->entry().file_id, moved->at, moved->shown.name,
                                           moved->shown.version.event});

@@ -48,6 +48,8 @@ class FileLoader {
   void remember_read(const OpenFile& file, const Caller& caller);
   /// Whether the process of `caller` has read other bytes under this name than the file has now.
   bool has_read_older(const OpenFile& file, const Caller& caller);
+  /// Whether rebase() would go back to another version.
+  bool has_read_other(const OpenFile& file, const Caller& caller);
   /// Puts a save that replaces the file on top of the version that its process read. Versions that arrived since
   /// become siblings. If the process has surely not read the file, the save goes on top of the current version, and
   /// this returns false.

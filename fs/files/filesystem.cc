@@ -284,6 +284,12 @@ Task<Result<std::size_t>> Filesystem::write_in_memory(FilePtr file, std::uint64_
 
 Task<Result<Unit>> Filesystem::truncate(FilePtr file, std::uint64_t size, std::uint64_t handle, Caller caller) {
   if (auto room = publisher_.check_backlog(); !room) co_return pass(std::move(room));
+  // A save that waits for its retry may stand on a version that this program has not seen, and must go first.
+  if (size == 0 && file->unpublished() && !file->writers().is_writing() && !file->is_locked_whole() &&
+      loader_.has_read_other(*file, caller)) {
+    const Use use(file);
+    if (auto earlier = co_await publisher_.publish(file, false); !earlier) co_return earlier;
+  }
   const bool is_unread =
       size == 0 && !file->being_changed() && !file->is_locked_whole() && !loader_.rebase(*file, caller);
   if (file->is_locked_whole()) file->note_seen(handle);

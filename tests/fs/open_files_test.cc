@@ -229,6 +229,37 @@ TEST_F(KeptOpen, AnEditorThatOutlivesTheMountsProcessIsProtected) {
   EXPECT_EQ(versions(), (Texts{"colleague", "mine again"}));
 }
 
+TEST_F(KeptOpen, AnEditorIsProtectedWhileTheSaveOfAnotherProgramWaitsForRoom) {
+  MUST(a.write("f", "base"));
+  ASSERT_EQ(a.read("f"), "base");
+  later();
+  MUST(b.write("f", "of b"));
+  later();
+  const auto editor = std::exchange(a.caller, Caller{1000, 100, 20});
+  cluster.fail_puts(Errc::kNoSpace, 100);
+  REFUSED(a.write("f", a.read("f") + ", and more"), Errc::kNoSpace);
+  a.caller = editor;
+  REFUSED(a.write("f", "edited"), Errc::kNoSpace);
+  cluster.fail_puts(Errc::kNoSpace, 0);
+  MUST(a.write("f", "edited"));
+  EXPECT_EQ(versions(), (Texts{"edited", "of b, and more"}));
+}
+
+TEST_F(KeptOpen, ASaveToAnOutdatedNameDoesNotFollowItIntoTheBackup) {
+  MUST(a.write("f", "base"));
+  later();
+  cut(c);
+  MUST(a.mv("f", "f~"));
+  const auto save = c.open("f", {.write = true, .truncate = true});
+  MUST(save);
+  heal();
+  MUST(c.write_at(*save, 0, "saved"));
+  MUST(c.close(*save));
+  later();
+  MUST(a.rm("f~"));
+  EXPECT_EQ(versions(), Texts{"saved"});
+}
+
 TEST_F(KeptOpen, AShortageOfMemoryOverwritesNothing) {
   reads().set_limits({.all = 100});
   MUST(b.write("f", "first"));
