@@ -155,9 +155,17 @@ bool FileLoader::has_read_older(const OpenFile& file, const Caller& caller) {
   return seen && is_edited_since(*file.shown(), seen->shown);
 }
 
-bool FileLoader::has_read_other(const OpenFile& file, const Caller& caller) {
-  const auto seen = file.shown() && file.base() ? seen_by(file, caller) : std::nullopt;
-  return seen && !stands_on(file, *seen);
+std::optional<ReadHistory::Seen> FileLoader::other_read(const OpenFile& file, const Caller& caller) {
+  auto seen = file.shown() && file.base() ? seen_by(file, caller) : std::nullopt;
+  return seen && !stands_on(file, *seen) ? seen : std::nullopt;
+}
+
+Task<Result<Unit>> FileLoader::go_back_after_put(FilePtr file, ReadHistory::Seen seen) {
+  auto known = co_await know_base(file);
+  if (!known || file->being_changed()) co_return known;
+  std::erase_if(seen.dots, [&](const Dot& dot) { return file->base()->row.find(dot) == nullptr; });
+  file->go_back_to(seen);
+  co_return Unit{};
 }
 
 bool FileLoader::rebase(OpenFile& file, const Caller& caller) {

@@ -284,21 +284,23 @@ Task<Result<std::size_t>> Filesystem::write_in_memory(FilePtr file, std::uint64_
 
 Task<Result<Unit>> Filesystem::truncate(FilePtr file, std::uint64_t size, std::uint64_t handle, Caller caller) {
   if (auto room = publisher_.check_backlog(); !room) co_return pass(std::move(room));
+  const Use use(file);
+  const bool replaces = size == 0 && !file->is_locked_whole();
   // A save that waits for its retry may stand on a version that this program has not seen, and must go first.
-  if (size == 0 && file->unpublished() && !file->writers().is_writing() && !file->is_locked_whole() &&
-      loader_.has_read_other(*file, caller)) {
-    const Use use(file);
-    if (auto earlier = co_await publisher_.publish(file, false); !earlier) co_return earlier;
+  const bool has_waiting_save = replaces && file->unpublished() && !file->writers().is_writing();
+  const auto seen = has_waiting_save ? loader_.other_read(*file, caller) : std::nullopt;
+  if (seen) {
+    auto earlier = co_await publisher_.publish(file, false);
+    if (earlier) earlier = co_await loader_.go_back_after_put(file, *seen);
+    if (!earlier) co_return earlier;
   }
-  const bool is_unread =
-      size == 0 && !file->being_changed() && !file->is_locked_whole() && !loader_.rebase(*file, caller);
+  const bool is_unread = replaces && !seen && !file->being_changed() && !loader_.rebase(*file, caller);
   if (file->is_locked_whole()) file->note_seen(handle);
   const auto through = handles_.find(handle);
   // A save may also write over the old text, and then cut off the rest.
   const bool ends_save = through != handles_.end() && through->second.awaits_read && through->second.has_written;
   if (ends_save && !file->draft().offered() && file->locked().empty()) loader_.rebase(*file, caller);
   const bool is_blind = through == handles_.end() || shared_.env.mono_ms() < through->second.blind_until_ms;
-  const Use use(file);
   const Writing writing(file);
   const auto guard = co_await file->lock_content();
   auto done = co_await file->truncate(handle, size, is_unread && is_blind);

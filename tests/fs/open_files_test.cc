@@ -245,6 +245,22 @@ TEST_F(KeptOpen, AnEditorIsProtectedWhileTheSaveOfAnotherProgramWaitsForRoom) {
   EXPECT_EQ(versions(), (Texts{"edited", "of b, and more"}));
 }
 
+TEST_F(KeptOpen, AnEditorIsProtectedIfThatSaveBecomesASibling) {
+  MUST(a.write("f", "base"));
+  ASSERT_EQ(a.read("f"), "base");
+  later();
+  MUST(b.write("f", "of b"));
+  later();
+  const auto editor = std::exchange(a.caller, Caller{1000, 100, 20});
+  cluster.fail_puts(Errc::kNoSpace, 100);
+  REFUSED(a.write("f", a.read("f") + ", and more"), Errc::kNoSpace);
+  a.caller = editor;
+  cluster.fail_puts(Errc::kNoSpace, 0);
+  MUST(b.write("f", "of b again"));
+  MUST(a.write("f", "edited"));
+  EXPECT_EQ(versions(), (Texts{"edited", "of b again", "of b, and more"}));
+}
+
 TEST_F(KeptOpen, ASaveToAnOutdatedNameDoesNotFollowItIntoTheBackup) {
   MUST(a.write("f", "base"));
   later();
