@@ -10,6 +10,7 @@
 #include <functional>
 #include <memory>
 #include <random>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -19,8 +20,9 @@
 namespace kinfs::cluster {
 
 /// A port of 127.0.0.1 that nobody uses now, nor is given by the kernel to a connection of another test (those are from
-/// 32768 on, unless this machine was told otherwise).
+/// 32768 on, unless this machine was told otherwise). None comes twice: a test may draw several before it listens.
 inline std::uint16_t free_port() {
+  static std::set<std::uint16_t> given;
   std::random_device random;
   std::uniform_int_distribution<int> ports(20'000, 32'000);
   for (;;) {
@@ -31,7 +33,7 @@ inline std::uint16_t free_port() {
     address.sin_port = htons(static_cast<std::uint16_t>(ports(random)));
     const bool free = ::bind(fd, reinterpret_cast<const sockaddr*>(&address), sizeof address) == 0;
     ::close(fd);
-    if (free) return ntohs(address.sin_port);
+    if (free && given.insert(ntohs(address.sin_port)).second) return ntohs(address.sin_port);
   }
 }
 
