@@ -221,10 +221,14 @@ class Guest:
         return [host for host in members_of(self.hosts) if host is not self.host]
 
     def keep_leaving(self, host):
+        options = []
         while not self.stopping.wait(AGAIN_S):
             try:
-                if self.told(host, "kinfs", "leave")[0] == DONE:
+                code, _, words = self.told(host, "kinfs", "leave", *options)
+                if code == DONE:
                     return
+                # A fast machine fills the histories of the other hosts, and then they take no more.
+                options = ["--drop-history"] if "add --drop-history" in words else []
             except subprocess.TimeoutExpired as error:
                 say(f"{host.name}: {error}")
 
