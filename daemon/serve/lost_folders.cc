@@ -252,7 +252,7 @@ class LostFolders {
   const std::int64_t now_ns_ = std::chrono::system_clock::now().time_since_epoch() / std::chrono::nanoseconds(1);
   // Above all floors, which may have passed an outdated record.
   Hlc clock_ = std::max(meta_ ? meta_->hlc_reserved : Hlc{},
-                        meta_&& store_.has_latest_meta() ? Hlc{} : Hlc::from_ms(now_ns_ / 1'000'000));
+                        meta_.has_value() && store_.has_latest_meta() ? Hlc{} : Hlc::from_ms(now_ns_ / 1'000'000));
   const std::uint64_t writer_ = cluster::fresh_random();  // the record of this host's own numbers may be outdated
   std::uint64_t writes_ = 0, nameless_ = 0;
   std::set<fs::DirectoryId> folders_, left_;  // all that should be there, and those that are yet to be checked

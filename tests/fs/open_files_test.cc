@@ -44,6 +44,18 @@ class KeptOpen : public Hosts {
     a.caller.thread = editor;
     later();
   }
+  /// An editor on host a reads "f". Another program there edits a later version, and finds no room for its save.
+  void leave_a_save_waiting() {
+    MUST(a.write("f", "base"));
+    ASSERT_EQ(a.read("f"), "base");
+    later();
+    MUST(b.write("f", "of b"));
+    later();
+    const auto editor = std::exchange(a.caller, Caller{1000, 100, 20});
+    cluster.fail_puts(Errc::kNoSpace, 100);
+    REFUSED(a.write("f", a.read("f") + ", and more"), Errc::kNoSpace);
+    a.caller = editor;
+  }
   ReadHistory& reads() { return a.fs.shared().rows.history(); }
 };
 
@@ -230,15 +242,7 @@ TEST_F(KeptOpen, AnEditorThatOutlivesTheMountsProcessIsProtected) {
 }
 
 TEST_F(KeptOpen, AnEditorIsProtectedWhileTheSaveOfAnotherProgramWaitsForRoom) {
-  MUST(a.write("f", "base"));
-  ASSERT_EQ(a.read("f"), "base");
-  later();
-  MUST(b.write("f", "of b"));
-  later();
-  const auto editor = std::exchange(a.caller, Caller{1000, 100, 20});
-  cluster.fail_puts(Errc::kNoSpace, 100);
-  REFUSED(a.write("f", a.read("f") + ", and more"), Errc::kNoSpace);
-  a.caller = editor;
+  leave_a_save_waiting();
   REFUSED(a.write("f", "edited"), Errc::kNoSpace);
   cluster.fail_puts(Errc::kNoSpace, 0);
   MUST(a.write("f", "edited"));
@@ -246,19 +250,36 @@ TEST_F(KeptOpen, AnEditorIsProtectedWhileTheSaveOfAnotherProgramWaitsForRoom) {
 }
 
 TEST_F(KeptOpen, AnEditorIsProtectedIfThatSaveBecomesASibling) {
-  MUST(a.write("f", "base"));
-  ASSERT_EQ(a.read("f"), "base");
-  later();
-  MUST(b.write("f", "of b"));
-  later();
-  const auto editor = std::exchange(a.caller, Caller{1000, 100, 20});
-  cluster.fail_puts(Errc::kNoSpace, 100);
-  REFUSED(a.write("f", a.read("f") + ", and more"), Errc::kNoSpace);
-  a.caller = editor;
+  leave_a_save_waiting();
   cluster.fail_puts(Errc::kNoSpace, 0);
   MUST(b.write("f", "of b again"));
   MUST(a.write("f", "edited"));
   EXPECT_EQ(versions(), (Texts{"edited", "of b again", "of b, and more"}));
+}
+
+TEST_F(KeptOpen, AnEditorThatCannotReadTheRowAfterThatSaveFailsAndMayTryAgain) {
+  leave_a_save_waiting();
+  cluster.fail_puts(Errc::kNoSpace, 0);
+  MUST(b.write("f", "of b again"));
+  cluster.before_any_put = [this] { cluster.fail_reads(Errc::kUnavailable, 100); };
+  REFUSED(a.write("f", "edited"), Errc::kUnavailable);
+  cluster.fail_reads(Errc::kUnavailable, 0);
+  MUST(a.write("f", "edited"));
+  EXPECT_EQ(versions(), (Texts{"edited", "of b again", "of b, and more"}));
+}
+
+TEST_F(KeptOpen, AWriterThatMissedTheRotationOfItsLogMakesASibling) {
+  MUST(a.write("f", "one,"));
+  later();
+  cut(c);
+  const auto log = c.open("f", kAppend);
+  MUST(log);
+  MUST(a.mv("f", "f.old"));
+  MUST(a.write("f", "new"));
+  heal();
+  MUST(c.write_at(*log, 0, "two,", /*append=*/true));
+  MUST(c.close(*log));
+  EXPECT_EQ(versions(), (Texts{"new", "one,", "one,two,"}));
 }
 
 TEST_F(KeptOpen, ASaveToAnOutdatedNameDoesNotFollowItIntoTheBackup) {
