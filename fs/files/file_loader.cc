@@ -160,14 +160,6 @@ std::optional<ReadHistory::Seen> FileLoader::other_read(const OpenFile& file, co
   return seen && !stands_on(file, *seen) ? seen : std::nullopt;
 }
 
-Task<Result<Unit>> FileLoader::go_back_after_put(FilePtr file, ReadHistory::Seen seen) {
-  auto known = co_await know_base(file);
-  if (!known || file->being_changed()) co_return known;
-  std::erase_if(seen.dots, [&](const Dot& dot) { return file->base()->row.find(dot) == nullptr; });
-  file->go_back_to(seen);
-  co_return Unit{};
-}
-
 bool FileLoader::rebase(OpenFile& file, const Caller& caller) {
   if (!file.shown() || !file.base()) return true;  // the process may have read it
   const auto seen = seen_by(file, caller);

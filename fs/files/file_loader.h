@@ -50,8 +50,6 @@ class FileLoader {
   bool has_read_older(const OpenFile& file, const Caller& caller);
   /// Returns the version to which rebase() would go back; nullopt if the file would stay where it is.
   std::optional<ReadHistory::Seen> other_read(const OpenFile& file, const Caller& caller);
-  /// Goes back to that version although the file was put since. Fails if its row cannot be read.
-  Task<Result<Unit>> go_back_after_put(FilePtr file, ReadHistory::Seen seen);
   /// Puts a save that replaces the file on top of the version that its process read. Versions that arrived since
   /// become siblings. If the process has surely not read the file, the save goes on top of the current version, and
   /// this returns false.

@@ -288,11 +288,12 @@ Task<Result<Unit>> Filesystem::truncate(FilePtr file, std::uint64_t size, std::u
   const bool replaces = size == 0 && !file->is_locked_whole();
   // A save that waits for its retry may stand on a version that this program has not seen, and must go first.
   const bool has_waiting_save = replaces && file->unpublished() && !file->writers().is_writing();
-  const auto seen = has_waiting_save ? loader_.other_read(*file, caller) : std::nullopt;
+  auto seen = has_waiting_save ? loader_.other_read(*file, caller) : std::nullopt;
   if (seen) {
-    auto earlier = co_await publisher_.publish(file, false);
-    if (earlier) earlier = co_await loader_.go_back_after_put(file, *seen);
-    if (!earlier) co_return earlier;
+    if (auto earlier = co_await publisher_.publish(file, false); !earlier) co_return earlier;
+    // Without a base, the next put looks for that version (OpenFile::regain_base).
+    std::erase_if(seen->dots, [&](const Dot& dot) { return !file->base() || file->base()->row.find(dot) == nullptr; });
+    if (!file->being_changed()) file->go_back_to(*seen);
   }
   const bool is_unread = replaces && !seen && !file->being_changed() && !loader_.rebase(*file, caller);
   if (file->is_locked_whole()) file->note_seen(handle);

@@ -268,6 +268,22 @@ TEST_F(KeptOpen, AnEditorThatCannotReadTheRowAfterThatSaveFailsAndMayTryAgain) {
   EXPECT_EQ(versions(), (Texts{"edited", "of b again", "of b, and more"}));
 }
 
+TEST_F(KeptOpen, AFailedReadAfterThatSaveDoesNotUnprotectAnFtruncate) {
+  leave_a_save_waiting();
+  cluster.fail_puts(Errc::kNoSpace, 0);
+  MUST(b.write("f", "of b again"));
+  const auto save = a.open("f", {.write = true});
+  MUST(save);
+  cluster.before_any_put = [this] { cluster.fail_reads(Errc::kUnavailable, 100); };
+  const auto truncate = [&] { return cluster.wait(a.fs.setattr(save->node, {.size = 0}, save->handle, a.caller)); };
+  const bool is_done = truncate().has_value();
+  cluster.fail_reads(Errc::kUnavailable, 0);
+  if (!is_done) MUST(truncate());
+  MUST(a.write_at(*save, 0, "edited"));
+  MUST(a.close(*save));
+  EXPECT_EQ(versions(), (Texts{"edited", "of b again", "of b, and more"}));
+}
+
 TEST_F(KeptOpen, AWriterThatMissedTheRotationOfItsLogMakesASibling) {
   MUST(a.write("f", "one,"));
   later();
