@@ -321,6 +321,8 @@ void Mender::tick() {
 }
 
 Task<bool> Mender::mend(DirectoryId id, std::set<RowId> names) {
+  // The place keeps only the last kMostMoves moves, so it may have forgotten a name that another host has given.
+  for (auto& at : host_.names_of(id)) names.insert(std::move(at));
   auto found = co_await look(id, names);
   if (!found) co_return false;
   if (!found->is_wrong(id)) {
