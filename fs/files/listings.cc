@@ -217,6 +217,20 @@ Task<Result<Found>> Listings::listed(DirectoryId directory, Name pending) {
   co_return co_await lookup_.found(pending.name, std::move(located));
 }
 
+/// Whether this mount knows of no change of the name since its page was read.
+bool Listings::is_as_paged(const Name& name) const {
+  if (!name.row) {
+    const auto open = files_.find(name.only_here);
+    return open && open->created() && open->at() == name.at;
+  }
+  const auto is_same = [this](const RowId& at, const RowPtr& paged) {
+    const auto now = shared_.rows.known(at);
+    return !now || now == paged || now->row == paged->row;
+  };
+  return is_same(name.at, name.row) &&
+         (!name.body || is_same(body_of(name.row->view.find(name.shown)->entry), name.body));
+}
+
 /// Returns one entry of a listing; nullopt if the name is gone meanwhile.
 Task<std::optional<Listed>> Listings::describe(DirectoryId directory, Name name, bool with_attributes) {
   Listed out{name.name, name.cookie, 0, FileType::kRegular, std::nullopt};
@@ -224,6 +238,14 @@ Task<std::optional<Listed>> Listings::describe(DirectoryId directory, Name name,
     auto found = co_await listed(directory, name);
     if (found ? found->attr.node == 0 : found.error().code == Errc::kNotFound) co_return std::nullopt;
     if (found) out.found = std::move(*found);
+  } else if (!is_as_paged(name)) {
+    // The old version may have lost its number, and would be listed with one that stat(2) has never shown.
+    if (const auto now = co_await lookup_.resolve(directory, name.name, Freshness::kRecent)) {
+      if (!now->exists()) co_return std::nullopt;
+      out.node = now->shown != nullptr ? numbers_.node_for(now->at, *now->row, *now->shown) : now->file->node();
+      out.type = now->type();
+      co_return out;
+    }
   }
   // If a directory's own row cannot be fetched, its name is listed all the same. A program that looks at the
   // directory gets the error.

@@ -82,6 +82,7 @@ class Listings {
   Task<Result<Unit>> fill_page(std::uint64_t handle, std::uint64_t cookie);
   Task<Unit> add_published(std::vector<RowId> created, Bytes from, DirectoryPage* page);
   void number_page(Handle& handle, const DirectoryPage& page, const Bodies& bodies, std::uint64_t from);
+  bool is_as_paged(const Name& name) const;
   Task<Result<Found>> listed(DirectoryId directory, Name name);
   Task<std::optional<Listed>> describe(DirectoryId directory, Name name, bool with_attributes);
   Task<Unit> fetch_directories(std::vector<Name> names);

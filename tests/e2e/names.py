@@ -1,13 +1,63 @@
 """Tests names, keys and sizes at their limits and beyond."""
+import contextlib
+import ctypes
 import errno
 import os
 import random
+import struct
+from collections.abc import Iterator
 
 import lab as e2e
 from lab import LabTest, kinfs, read, wait_until, write
 
 
+@contextlib.contextmanager
+def open_folder(path: str) -> Iterator[int]:
+    folder = os.open(path, os.O_RDONLY | os.O_DIRECTORY)
+    try:
+        yield folder
+    finally:
+        os.close(folder)
+
+
+def next_entries(folder: int) -> list[tuple[str, int, int]]:
+    """Returns the name, d_ino and d_off of the next few entries, by one call of getdents64(2)."""
+    buffer = ctypes.create_string_buffer(200)
+    size, at, entries = ctypes.CDLL(None).getdents64(folder, buffer, ctypes.c_size_t(len(buffer))), 0, []
+    assert size >= 0
+    while at < size:
+        number, offset, length = struct.unpack_from("=QqH", buffer, at)
+        entries.append((buffer.raw[at + 19:at + length].split(b"\0")[0].decode(), number, offset))
+        at += length
+    return entries
+
+
+def all_entries(folder: int) -> list[tuple[str, int, int]]:
+    return [entry for some in iter(lambda: next_entries(folder), []) for entry in some]
+
+
 class Names(LabTest):
+    def test_listed_inode_numbers_while_a_folder_changes(self) -> None:
+        for name in range(100):
+            write(self.path(1, str(name)), b"")
+        for gone in map(str, range(0, 100, 5)):
+            # The open file keeps its number taken.
+            with open_folder(self.path(1)) as early, open(self.path(1, gone), "rb"):
+                numbers = {name: os.stat(self.path(1, name)).st_ino for name in [".", "..", *os.listdir(self.path(1))]}
+                listed = next_entries(early)
+                os.unlink(self.path(1, gone))
+                write(self.path(1, "new" + gone), b"")
+                numbers["new" + gone] = os.stat(self.path(1, "new" + gone)).st_ino
+                with open_folder(self.path(1)) as late:
+                    listed += all_entries(early)
+                    self.assertEqual([name for name, number, _ in listed if number != numbers[name]], [])
+                    listed = all_entries(late)
+                    del numbers[gone]
+                    self.assertEqual(sorted(entry[:2] for entry in listed), sorted(numbers.items()))
+                    for before, entry in reversed(list(zip([("", 0, 0), *listed], listed))):
+                        os.lseek(late, before[2], os.SEEK_SET)
+                        self.assertEqual(next_entries(late)[0], entry)
+
     def test_255_bytes_in_any_encoding(self):
         folder = os.fsencode(self.path(1))
         dice = random.Random(7)

@@ -101,6 +101,33 @@ TEST_F(Files, AListingDoesNotUndoWhatWasDoneMeanwhile) {
   a.fs.releasedir(*handle);
 }
 
+TEST_F(Files, AListingHasTheNumbersThatStatShows) {
+  for (int i = 0; i < 20; ++i) MUST(a.write("f" + std::to_string(i), "1"));
+  const auto all = a.listing("");
+  const auto handle = a.fs.opendir(kRootNode);
+  MUST(handle);
+  const auto first = cluster.wait(a.fs.readdir(*handle, 0, 200, false));
+  MUST(first);
+  MUST(a.rm(all.at(10).name));
+  MUST(a.mv(all.at(11).name, all.at(12).name));
+  MUST(a.rm(all.at(13).name));
+  const auto made_again = a.create(all.at(13).name);
+  MUST(made_again);
+  MUST(a.rm(all.at(14).name));
+  MUST(a.mkdir(all.at(14).name));
+  const auto rest = cluster.wait(a.fs.readdir(*handle, first->back().cookie, 1 << 20, false));
+  MUST(rest);
+  EXPECT_EQ(first->size() + rest->size(), 20u);  // with the dots, and without two names
+  for (const auto& listed : *rest) {
+    const auto attr = a.stat(listed.name);
+    MUST(attr);
+    EXPECT_EQ(listed.node, attr->node) << listed.name;
+    EXPECT_EQ(listed.type, attr->type) << listed.name;
+  }
+  a.fs.releasedir(*handle);
+  MUST(a.close(*made_again));
+}
+
 TEST_F(Files, AListingDoesNotEndWhereAllThatComesNextIsGone) {
   std::vector<Mount::Open> open;
   for (int i = 0; i < 20; ++i) {
