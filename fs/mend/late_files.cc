@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <iterator>
 #include <limits>
+#include <set>
 #include <utility>
 #include "fs/merge/on_top.h"
 #include "fs/merge/parts.h"
@@ -10,8 +11,6 @@
 
 namespace kinfs::fs {
 namespace {
-
-constexpr int kMostMovesFollowed = 16;
 
 bool may_move(const Shown& shown) {
   return shown.entry.type != FileType::kDirectory && !shown.entry.unreadable && !shown.entry.body;
@@ -63,7 +62,7 @@ bool LateFiles::may_concern(const Row& row) {
 /// Returns where the file of `marker` is, or was last.
 Task<Result<LateFiles::End>> LateFiles::follow(Facts marker) {
   End end;
-  for (int moves = 0;; ++moves) {
+  for (std::set<RowId> passed;;) {  // concurrent moves may lead in a circle
     end.at = {marker.place->first, marker.place->second};
     end.clock = std::max(end.clock, marker.went_at());
     auto row = co_await rows_.row(end.at, Freshness::kNow);
@@ -72,7 +71,7 @@ Task<Result<LateFiles::End>> LateFiles::follow(Facts marker) {
     end.file = find_file(*end.row, marker);
     if (end.file) end.clock = std::max(end.clock, end.file->facts.placed);
     const auto* next = end.file ? nullptr : find_move(end.row->view, marker);
-    if (next == nullptr || moves == kMostMovesFollowed) co_return end;
+    if (next == nullptr || !passed.insert(end.at).second) co_return end;
     marker = next->facts;
   }
 }

@@ -23,6 +23,17 @@ TEST_F(LateEdits, TakeTheFileAlongWhenAProgramMovesThem) {
   all_have({{"g", "one,two,"}});
 }
 
+TEST_F(LateEdits, AFileHasOneNameHoweverOftenItWasMoved) {
+  MUST(a.write("step0", "text"));
+  later();
+  cut(c);
+  MUST(a.mv("step0", "archive"));
+  later();
+  for (int i = 1; i <= 40; ++i) MUST(c.mv("step" + std::to_string(i - 1), "step" + std::to_string(i)));
+  heal();
+  all_have({{"step40", "text"}});
+}
+
 TEST_F(LateEdits, AreMendedWhileAProgramMovesThem) {
   move_and_edit();
   before_put(2, [this] { mend(); });
