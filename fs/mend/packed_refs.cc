@@ -13,10 +13,12 @@ namespace {
 
 constexpr std::size_t kMostPackedBytes = 8 << 20;  // about 120,000 refs; git sorts the branches near the top
 constexpr std::size_t kMostKeptTips = 1000;        // of one sibling
-constexpr std::string_view kHeads = "refs/heads/";
 
 struct PackedRef {
-  std::string_view tip, name;
+  std::string_view line, tip, name;
+
+  /// Returns what must not be lost: the commit of a branch, and the name of a tag too.
+  std::string_view worth() const { return name.starts_with("refs/tags/") ? line : tip; }
 };
 
 /// Returns the refs whose names begin with `prefix`. Their lines have the form "HASH NAME".
@@ -27,7 +29,8 @@ std::vector<PackedRef> refs_in(std::string_view text, std::string_view prefix) {
     const auto line = text.substr(0, end);
     const auto space = line.find(' ');
     if ((space != kSha1Chars && space != kSha256Chars) || !line.substr(space + 1).starts_with(prefix)) continue;
-    if (line.find('\0') == std::string_view::npos) out.push_back({line.substr(0, space), line.substr(space + 1)});
+    if (line.find('\0') != std::string_view::npos) continue;
+    out.push_back({line, line.substr(0, space), line.substr(space + 1)});
   }
   return out;
 }
@@ -106,25 +109,25 @@ Task<Result<Unit>> PackedRefs::keep_beside_edit(RowId at, RowPtr row, std::strin
   co_return co_await put_tip(at, row, removal, *own, tip);
 }
 
-Task<Result<Unit>> PackedRefs::keep_from_siblings(DirectoryId heads, View packed) {
+Task<Result<Unit>> PackedRefs::keep_from_siblings(DirectoryId folder, std::string prefix, View packed) {
   if (packed.plain() == nullptr || packed.plain()->entry.branch) co_return Unit{};
-  auto directory = co_await rows_.directory(heads, Freshness::kNow);
+  auto directory = co_await rows_.directory(folder, Freshness::kNow);
   if (!directory) co_return pass(std::move(directory));
   auto plain = co_await text_of(packed.plain()->entry);
   if (!plain) co_return pass(std::move(plain));
-  std::unordered_set<std::string_view> tips;
-  for (const auto& ref : refs_in(*plain, kHeads)) tips.insert(ref.tip);
+  std::unordered_set<std::string_view> known;
+  for (const auto& ref : refs_in(*plain, prefix)) known.insert(ref.worth());
   for (const auto& sibling : packed.names) {
     if (sibling.plain || !may_make_branches(sibling.entry, directory->attributes)) continue;
     auto text = co_await text_of(sibling.entry);
     if (!text) co_return pass(std::move(text));
-    auto refs = refs_in(*text, kHeads);
-    std::erase_if(refs, [&](const PackedRef& ref) { return tips.contains(ref.tip); });
+    auto refs = refs_in(*text, prefix);
+    std::erase_if(refs, [&](const PackedRef& ref) { return known.contains(ref.worth()); });
     refs.resize(std::min(refs.size(), kMostKeptTips));
     for (const auto& ref : refs) {
-      std::string name(ref.name.substr(kHeads.size()));
+      std::string name(ref.name.substr(prefix.rfind('/') + 1));
       std::ranges::replace(name, '/', '+');  // git gc has removed the folders
-      const RowId at{heads, linked_name(sibling, name)};
+      const RowId at{folder, linked_name(sibling, name)};
       auto row = co_await rows_.row(at, Freshness::kNow);
       if (!row) co_return pass(std::move(row));
       if (!(*row)->row.empty()) continue;  // it is there, or a person has removed it

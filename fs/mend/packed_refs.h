@@ -4,8 +4,9 @@
 // another host's edit wins. git then prefers the edited file, and the packed commits are on no branch. So the mender
 // puts the packed tip beside the edit, as the sibling that it would have been without git gc. If both hosts have
 // packed, git reads only one packed-refs, and each tip that only the other has becomes a branch with a sibling's name.
+// So does the last stash, and such a tag becomes a tag with a sibling's name.
 //
-// All this only adds branches. Two menders add equal bytes, which show as one file.
+// All this only adds refs. Two menders add equal bytes, which show as one file.
 //
 // Threading: inside the strand.
 #pragma once
@@ -27,9 +28,9 @@ class PackedRefs {
   /// `row` is that of `ref`, such as "refs/heads/main", and `packed` the view of packed-refs. Does nothing unless the
   /// row has an unseen_removal() whose writer has packed the ref. Fails as reads and puts do.
   Task<Result<Unit>> keep_beside_edit(RowId at, RowPtr row, std::string ref, View packed);
-  /// Makes branches in the directory `heads` of the tips that only siblings of packed-refs have. Does nothing once git
-  /// has written the plain version anew. Fails likewise.
-  Task<Result<Unit>> keep_from_siblings(DirectoryId heads, View packed);
+  /// Makes refs in `folder` of those that only siblings of packed-refs have, and whose names begin with `prefix`. Does
+  /// nothing once git has written the plain version anew. Fails likewise.
+  Task<Result<Unit>> keep_from_siblings(DirectoryId folder, std::string prefix, View packed);
 
  private:
   Task<Result<Bytes>> text_of(Entry entry);

@@ -153,8 +153,10 @@ UnitMender::Findings UnitMender::look_around(const RowId& at, const View& view) 
     if (view.has_siblings()) out.anchor = anchor_in(*unit, paths, at, was_member);
     const auto inside = unit->kind == FileUnit::Kind::kGit ? paths.own().substr(unit->path.size() + 1) : "";
     if (inside.starts_with("refs/")) out.ref = inside, out.packed = paths.view_at(unit->path + "/packed-refs");
-    const auto head = inside == "packed-refs" ? paths.row_at(unit->path + "/refs/heads/") : std::nullopt;
-    if (head) out.heads = head->directory;
+    if (inside != "packed-refs") break;
+    if (const auto heads = paths.row_at(unit->path + "/refs/heads/"))
+      out.folders["refs/heads/"] = out.folders["refs/stash"] = heads->directory;
+    if (const auto tags = paths.row_at(unit->path + "/refs/tags/")) out.folders["refs/tags/"] = tags->directory;
     break;
   }
   for (const auto& row : read) readers_[row].insert(at);
@@ -186,8 +188,10 @@ Task<bool> UnitMender::mend(RowId at) {
   // The put need not be exclusive: it names the versions that it means, and two equal markers say what one says.
   if (auto change = change_for(at, row, found.anchor)) {
     done = co_await rows_.put_row(at.directory, std::move(*change));
-  } else if (found.heads) {
-    done = co_await packed_refs_.keep_from_siblings(*found.heads, row->view);
+  } else if (!found.folders.empty()) {
+    for (const auto& [prefix, folder] : found.folders) {
+      if (done) done = co_await packed_refs_.keep_from_siblings(folder, prefix, row->view);
+    }
   } else if (!found.ref.empty()) {
     done = co_await packed_refs_.keep_beside_edit(at, row, found.ref, found.packed);
   }

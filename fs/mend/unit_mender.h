@@ -43,9 +43,10 @@ class UnitMender {
   /// The surroundings of a row in its unit.
   struct Findings {
     std::optional<Anchor> anchor;
-    std::string ref;                   // its path, if it is a ref of git
-    View packed;                       // of packed-refs, for such a ref
-    std::optional<DirectoryId> heads;  // refs/heads, if it is packed-refs itself
+    std::string ref;  // its path, if it is a ref of git
+    View packed;      // of packed-refs, for such a ref
+    /// If it is packed-refs itself: the folder that keeps each kind of its refs, by the start of their names.
+    std::map<std::string, DirectoryId> folders;
   };
   void look_at(const RowId& at);
   void forget(const RowId& at);

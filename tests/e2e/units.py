@@ -115,6 +115,24 @@ class Units(LabTest):
                 wait_until(lambda: tips <= set(self.git(host, "rev-list", "--branches").split()), 15,
                            f"each commit is on a branch of host {host} after {packers} have packed")
 
+    def test_packed_tags_and_stashes_stay(self) -> None:
+        self.git(DESKTOP, "init", "-q", "--bare", "--template=", "-b", "main")
+        tree = self.git(DESKTOP, "mktree")
+        self.git(DESKTOP, "tag", "old", self.git(DESKTOP, "commit-tree", "-m", "base", tree))
+        with self.apart():
+            for host in (DESKTOP, LAPTOP):
+                self.git(host, "tag", f"light{host}", "old")
+                tagged = self.git(host, "commit-tree", "-m", f"t{host}", tree)
+                self.git(host, "tag", "-m", "text", f"full{host}", tagged)
+                self.git(host, "update-ref", "refs/stash", self.git(host, "commit-tree", "-m", f"s{host}", tree))
+                self.git(host, "pack-refs", "--all")
+        for host in (DESKTOP, LAPTOP):
+            wait_until(lambda host=host: [tag.split(".+")[0] for tag in self.git(host, "tag").split()]
+                       == ["full1", "full2", "light1", "light2", "old"], 15, f"each tag is on host {host}, once")
+            wait_until(lambda host=host: sorted(self.git(host, "log", "--all", "--format=%s").split())
+                       == ["base", "s1", "s2", "t1", "t2"], 15, f"each commit has a ref on host {host}")
+        self.git(DESKTOP, "fsck")
+
     def test_mercurial(self):
         def hg(host, *arguments):
             return must("hg", "--config", "ui.username=n", *arguments, cwd=self.path(host))
