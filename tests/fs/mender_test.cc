@@ -333,6 +333,20 @@ TEST_F(Mending, NorAfterMoreMovesThanAreRemembered) {
   everywhere("outer/inner/f", "text");
 }
 
+TEST_F(Mending, ANameThatThePlaceHasForgottenGoes) {
+  MUST(a.mkdir("step0"));
+  MUST(a.write("step0/f", "text"));
+  later();
+  cut(a);
+  MUST(b.mv("step0", "archive"));
+  mend();
+  for (int i = 1; i <= 20; ++i) MUST(a.mv("step" + std::to_string(i - 1), "step" + std::to_string(i)));
+  heal();
+  mend();
+  agree({"step20"});
+  everywhere("step20/f", "text");
+}
+
 // The place has lost its first move.
 TEST_F(Mending, ADirectoryWithVoidMovesAloneGoesToTheTop) {
   MUST(a.mkdir("to"));

@@ -232,7 +232,16 @@ class Program {
     auto to = Result<std::uint64_t>(fs::kRootNode);
     if (place->parent == fs::kRootNode) to = co_await directory_of(number % (kDirectories - 1) + 1);
     if (!to || place->node == 0) co_return Unit{};
-    auto moved = co_await mount_->files().rename(place->parent, name_of(number), *to, name_of(number), {}, caller_);
+    // Some jobs rename a directory more often than its place remembers.
+    auto name = name_of(number);
+    for (auto steps = world_.chance() < 0.3 ? fs::kMostMoves + 1 : 0; steps > 0; --steps) {
+      const auto next = fmt::format("step{}-{}", caller_.thread, ++steps_);
+      const auto stepped = co_await mount_->files().rename(place->parent, name, place->parent, next, {}, caller_);
+      tell(fmt::format("renames {} to {}", name, next), stepped);
+      if (!stepped) co_return answered(stepped);
+      name = next;
+    }
+    auto moved = co_await mount_->files().rename(place->parent, name, *to, name_of(number), {}, caller_);
     tell("moves " + name_of(number) + (*to == fs::kRootNode ? " out" : " into another"), moved);
     co_return answered(std::move(moved));
   }
@@ -295,7 +304,7 @@ class Program {
   const fs::Caller caller_;
   const std::int64_t variants_;
   RunResult& result_;
-  std::uint64_t lines_ = 0;
+  std::uint64_t lines_ = 0, steps_ = 0;
   std::int64_t end_us_ = 0;
   bool done_ = false;
 };

@@ -1,9 +1,12 @@
-// The steps of a scenario that go through mounts. Each NAME lies in the top directory.
+// The steps of a scenario that go through mounts. Each NAME lies in the top directory; a PATH may have slashes.
 //
-//   on HOST save NAME TEXT | on HOST remove NAME
+//   on HOST save PATH TEXT | on HOST remove PATH | on HOST mkdir PATH
+//   on HOST move PATH PATH [N]          with N, it gets so many other names on its way
+//   on HOST list PATH NAME ...          the folder has just these names, sorted; "." is the top
+//   on HOST find PATH WORD ...          the file has these words, in this order, and each of them once
 //   on HOST write NAME N blocks|spans   a new file with N leaves: side by side, or each in a span of its own
 //   on HOST link NAME NAME | on HOST snapshot NAME | on HOST unmount
-//   on HOST read NAME TEXT              the file has this text
+//   on HOST read PATH TEXT              the file has this text
 //   on HOST history DAYS                sets the limit of that host's history
 //   on HOST restore NAME                begins what `kinfs restore` does; the next steps come before its end
 //   on HOST outcome WORDS ...           of that restore, now: "waits", or "restored N", or "failed"; then "without
