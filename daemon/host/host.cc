@@ -19,6 +19,7 @@
 #include "daemon/host/status/node_status.h"
 #include "daemon/host/tree/ancestors.h"
 #include "daemon/host/tree/conflict_care.h"
+#include "daemon/host/tree/exclude_keeper.h"
 #include "daemon/host/tree/local_surveyor.h"
 #include "daemon/host/tree/pattern_audit.h"
 #include "daemon/host/tree/tree_care.h"
@@ -98,6 +99,7 @@ void Host::add_services(const Checkpoint& last) {
   if (config_.services == HostConfig::Services::kMenders) return;
   const auto compare = std::bind_front(&Host::compute, this);
   conflicts_ = &add<ConflictCare>(*this, *index_, client(), env, ancestors_from_history(*this, client(), env), compare);
+  add<ExcludeKeeper>(*this, *index_, *conflicts_, client(), env);
   const auto& past = add<PastService>(*history_, node_, client(), env, *peers_, *index_, store_, config_.node.bug);
   add<ForkLog>(store_, node_, std::bind_front(&PastService::path_of, &past));
   add<HistoryAudit>(*this, env);

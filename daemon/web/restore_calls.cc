@@ -6,6 +6,7 @@
 #include <mutex>
 
 #include "daemon/cli/files/file_copy.h"
+#include "daemon/cli/files/ignored_copy.h"
 #include "daemon/cli/files/restore.h"
 #include "fs/past/times.h"
 
@@ -97,6 +98,8 @@ Result<Json> restore_as_copy(const ShownTree& tree, const WebRequest& request) {
   const std::lock_guard lock(one_copy);
   remove_leftovers(*to);
   const auto name = name_for_copy(*to, path->below.filename());
+  if (auto hidden = ignore_copy_too(*to, path->below.filename(), name, /*is_folder=*/false); !hidden)
+    return pass(std::move(hidden));
   Keeping keeping(Keep::kWhatUserMay);
   auto done = finish_copy(copy_unfinished(*from, source->filename(), *st, *to, keeping), *to, name);
   if (!done) return pass(std::move(done));

@@ -73,6 +73,8 @@ if(TARGET kinfs AND TARGET kinfsd AND TARGET mount.kinfs)
   kinfs_e2e(units 45 ARGS RoamingUnits Units.test_lock_and_swap_files
             QUICK RoamingUnits.test_git_status_reverts_no_commit RoamingUnits.test_a_journal_stays_with_its_database
             RoamingUnits.test_a_log_stays_with_its_database Units.test_lock_and_swap_files)
+  kinfs_e2e(git_siblings 60 QUICK Siblings.test_each_form_of_name_is_ignored Siblings.test_links_give_no_rights
+            Siblings.test_both_versions_are_kept Siblings.test_edits_of_the_file_make_no_conflict)
   kinfs_e2e(locks 60 QUICK Near Roaming)
   kinfs_e2e(faults 40 PROCESSORS 2 QUICK Faults.test_one_host_dies_and_returns EmptiedDisk FlippedBit)
   kinfs_e2e(kills 40 PROCESSORS 2)

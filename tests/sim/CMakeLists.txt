@@ -123,6 +123,8 @@ scenario_finds(150_a_full_host_gets_no_blocks send-to-full-host)
 scenario_finds(152_members_change_beside_a_full_host await-full-host)
 scenario_finds(153_last_copies_wait_for_room leave-last-copies)
 scenario_finds(132_a_loss_outlasts_restarts keep-loss-quiet)
+scenario_finds(170_a_folder_has_one_name leave-old-names skip-row-index)
+scenario_finds(171_git_ignores_siblings skip-row-index)
 
 # Random runs of one kind, and the planted bugs that they must find.
 #

@@ -271,6 +271,11 @@ GitExcludes excludes_of_git(const std::string& folder) {
   return out;
 }
 
+std::string exclude_file_of_git(const std::string& folder) {
+  const auto git = git_folder_of(folder);
+  return follow_git_pointer(git, "commondir", "", git) / "info/exclude";
+}
+
 bool is_read_from_git(const std::string& path) {
   const auto name = path.substr(path.rfind('/') + 1);
   return path.find(".git/") != std::string::npos &&

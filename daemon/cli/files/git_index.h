@@ -1,7 +1,7 @@
 // Reads which files git tracks, and which further files tell it what to ignore. It runs no program: root may be reading
 // the repository of a user, whose configuration can name any command.
 //
-// Both calls take the top of a working tree, which may be a submodule or a further working tree of its repository.
+// The calls take the top of a working tree, which may be a submodule or a further working tree of its repository.
 #pragma once
 
 #include <set>
@@ -23,6 +23,9 @@ struct GitExcludes {
 };
 /// Reads the configuration that the owner of `folder` has for that repository.
 GitExcludes excludes_of_git(const std::string& folder);
+
+/// Returns the path of info/exclude, which may be missing.
+std::string exclude_file_of_git(const std::string& folder);
 
 /// Whether these calls may read the file at `path` in a tree.
 bool is_read_from_git(const std::string& path);

@@ -278,9 +278,7 @@ int ImportCommand::run() {
   print_paths("These files in local folders now have siblings; keep one version of each with `mv` or `rm`",
               plan_->local_siblings, SIZE_MAX);
   if (plan_->newer.size() + plan_->older.size() + plan_->like_siblings.size() > plan_->local_siblings.size())
-    fmt::print(
-        "`kinfs conflicts` lists shared files that differ, and `kinfs resolve` keeps one version of each. Do that "
-        "before\n`git add`: git does not ignore the sibling of an ignored file.\n");
+    fmt::print("`kinfs conflicts` lists shared files that differ, and `kinfs resolve` keeps one version of each.\n");
   return code;
 }
 

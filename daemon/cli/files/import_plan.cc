@@ -13,6 +13,7 @@
 #include "daemon/cli/files/local_calls.h"
 #include "daemon/cli/files/pattern_check.h"
 #include "daemon/cli/files/per_host.h"
+#include "fs/format/exclude_lines.h"
 #include "fs/format/file_time.h"
 #include "fs/merge/siblings.h"
 #include "fs/merge/units.h"
@@ -22,6 +23,21 @@ namespace kinfs::daemon {
 namespace {
 
 constexpr std::size_t kUncutNameBytes = 128;  // no sibling's name loses any of so many first bytes
+
+/// A daemon adds lines to info/exclude of git as soon as the import has made a sibling. The file still has all of its
+/// original then.
+bool has_got_exclude_lines(const CopyItem& item) {
+  const auto added = item.to.status(item.new_name).value_or(FileStatus{}).st_size - item.st.st_size;
+  const auto lines = std::ssize(fs::exclude_lines());
+  if (!S_ISREG(item.st.st_mode) || (added != lines && added != lines + 1)) return false;
+  const auto text_of = [&item](const OpenPath& folder) {
+    return folder.open(item.name, O_RDONLY).and_then([](const OpenPath& file) {
+      return read_whole_file(fmt::format("/proc/self/fd/{}", file.fd()), 2 * fs::kMostExcludeBytes);
+    });
+  };
+  const auto original = text_of(item.from), copy = text_of(item.to);
+  return original && copy && *copy == fs::with_exclude_lines(*original);
+}
 
 /// Whether the file is a database of SQLite, or its log, while that log has commits or a transaction.
 bool has_database_log(const OpenPath& folder, const std::string& name) {
@@ -250,6 +266,7 @@ Result<std::string> TwinSearch::find(const OpenPath& from, const std::string& na
                                      const OpenPath& to) {
   const auto is_same = has_same_content({from, name, st, to, name});
   if (!is_same || *is_same) return is_same.map([&](bool) { return name; });
+  if (has_got_exclude_lines({from, name, st, to, name})) return name;
   const auto [known, is_new] = siblings_.try_emplace(to.path());
   auto names = is_new ? to.names() : std::vector<std::string>();
   if (!names) return pass(std::move(names));

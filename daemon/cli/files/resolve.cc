@@ -10,6 +10,7 @@
 #include "daemon/cli/common/conflict_stamp.h"
 #include "daemon/cli/common/process.h"
 #include "daemon/cli/files/choice.h"
+#include "daemon/cli/files/ignored_copy.h"
 #include "daemon/cli/files/open_path.h"
 #include "daemon/cli/files/siblings.h"
 #include "fs/merge/siblings.h"
@@ -124,6 +125,9 @@ Result<void> keep_as_separate_files(const settle::Conflict& conflict, bool dry_r
     int number = 1;
     while (folder->status(separate_name(file, sibling, number))) ++number;
     const auto name = separate_name(file, sibling, number);
+    if (auto hidden = dry_run ? Result<void>() : ignore_copy_too(*folder, file.plain(), name, is_folder(sibling));
+        !hidden)
+      return hidden;
     if (!dry_run &&
         ::renameat2(folder->fd(), sibling.name().c_str(), folder->fd(), name.c_str(), RENAME_NOREPLACE) != 0)
       return failure_at("rename", path_of(file, sibling));

@@ -77,7 +77,7 @@ Result<settle::Findings> ConflictCare::find_all() const {
 std::optional<std::size_t> ConflictCare::count() const {
   if (!index_.is_built() || !has_all_rows()) return std::nullopt;
   const auto found = find_all();
-  return found ? static_cast<std::size_t>(found->conflicts_size()) : index_.contested_rows();
+  return found ? static_cast<std::size_t>(found->conflicts_size()) : index_.contested().size();
 }
 
 void ConflictCare::tick() {

@@ -26,12 +26,13 @@ class ConflictCare : public Service {
 
   /// Counts the conflicts of all volumes; nullopt if this host cannot tell. Very many are only estimated.
   std::optional<std::size_t> count() const;
+  const ConflictIndex& index() const { return index_; }
+  bool has_all_rows() const;
 
  private:
   Result<Bytes> answer(const Arguments& arguments);
   bool has_news() const { return index_.may_have_merges() && index_.changes() != seen_changes_; }
   void build_for(std::int64_t duration_ms);
-  bool has_all_rows() const;
   Result<settle::Findings> find_all() const;
   void merge();
 

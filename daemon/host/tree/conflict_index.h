@@ -28,7 +28,8 @@ class ConflictIndex {
   Result<settle::Findings> find(const settle::Search& search) const;
   /// Whether there are conflicts, and any directory has fs::kAutoMerge.
   bool may_have_merges() const { return !contested_.empty() && !merging_.empty(); }
-  std::size_t contested_rows() const { return contested_.size(); }
+  /// Returns the rows with siblings; for a linked file, its body.
+  const std::set<fs::RowId>& contested() const { return contested_; }
   /// Grows when a conflict may have come to lie below such a directory.
   std::uint64_t changes() const { return changes_; }
 
