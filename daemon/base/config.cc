@@ -494,6 +494,33 @@ class Parser {
   std::vector<std::string> errors_;
 };
 
+constexpr std::size_t kMostKeyParts = 16;
+
+/// Returns the position of the last quote of the TOML string that begins at `at`; the size of `text` if it has none.
+std::size_t end_of_toml_string(std::string_view text, std::size_t at) {
+  const char quote = text[at];
+  const std::string closing(text.substr(at).starts_with(std::string(3, quote)) ? 3 : 1, quote);
+  for (at += closing.size(); at < text.size(); at += quote == '"' && text[at] == '\\' ? 2 : 1) {
+    if (!text.substr(at).starts_with(closing)) continue;
+    return closing.size() == 1 ? at : std::min(text.find_first_not_of(quote, at), text.size()) - 1;
+  }
+  return text.size();
+}
+
+/// Returns a position in the first key with too many parts; npos if there is none. toml++ limits the depth of values,
+/// but recurses over the parts of a key until the stack ends.
+std::size_t find_deep_key(std::string_view text) {
+  std::size_t parts = 1;
+  for (std::size_t at = 0; at < text.size(); ++at) {
+    const char c = text[at];
+    if (c == '"' || c == '\'') at = end_of_toml_string(text, at);
+    if (c == '#') at = std::min(text.find('\n', at), text.size());
+    if (c == '#' || c == '\n' || c == '=' || c == ',') parts = 1;
+    if (c == '.' && ++parts > kMostKeyParts) return at;
+  }
+  return std::string_view::npos;
+}
+
 }  // namespace
 
 std::string nearest_name(std::string_view word, const std::vector<std::string>& known) {
@@ -601,6 +628,10 @@ std::string own_host_name() {
 }
 
 Result<Config> parse_config(std::string_view text, const std::string& file, const std::string& host_name) {
+  if (const auto at = find_deep_key(text); at < text.size()) {
+    return fail(Errc::kInvalid, fmt::format("{}:{}: a key has more than {} parts, but no setting has more than 3", file,
+                                            1 + std::ranges::count(text.substr(0, at), '\n'), kMostKeyParts));
+  }
   try {
     const toml::table root = toml::parse(text, file);
     return Parser(file, host_name).run(root);

@@ -197,6 +197,23 @@ TEST(Config, OneErrorIsSaidOnce) {
   EXPECT_EQ(twice.find("members: b, b"), std::string::npos) << twice;
 }
 
+TEST(Config, DeepNestingIsRefused) {
+  const auto repeated = [](const std::string& piece) {
+    std::string out;
+    for (int i = 0; i < 100'000; ++i) out += piece;
+    return out;
+  };
+  for (const auto& text :
+       {repeated("a.") + "a = 1", "[" + repeated("a . ") + "a]", "[[" + repeated("'#,'.") + "a]]",
+        R"(a = {b = """x"""", )" + repeated(R"("\"=".)") + "a = 1}", "a = " + repeated("["), repeated("a = {")}) {
+    const auto config = parse_config("# it's a test\n" + text, "f", "alma");
+    ASSERT_FALSE(config);
+    EXPECT_TRUE(config.error().text.starts_with("f:2:")) << config.error().text;
+  }
+  const std::string dots(100, '.');
+  EXPECT_TRUE(parse_config("#" + dots + "\nnode.data_dir = '/a" + dots + "'", "f", "alma"));
+}
+
 TEST(Config, TheFile) {
   EXPECT_EQ(load_config("/nonexistent/kinfs.toml").error().code, Errc::kNotFound);
   const auto directory = load_config("/");
