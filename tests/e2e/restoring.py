@@ -55,6 +55,19 @@ class Plans(Restoring):
         undo(said)
         self.same(self.path(1, "d"), second)
 
+    def test_a_bare_duration_is_a_time_unless_a_snapshot_has_that_name(self):
+        self.shell("mkdir d; echo 1 >d/f")
+        self.says(0, "snapshot", "create", "7d", self.path(1))
+        self.shell("echo 2 >d/f")
+        time.sleep(3)  # tidy: allow sleep, the second version must be older than the duration
+        begun = time.monotonic()
+        self.shell("echo 3 >d/f")
+        self.says(0, "restore", "d", "--at", f"{int(time.monotonic() - begun) + 3}s", "--until", "0s")
+        self.assertEqual(read(self.path(1, "d/f")), b"2\n")
+        self.says(0, "restore", "d", "--at", "7d")
+        self.assertEqual(read(self.path(1, "d/f")), b"1\n")
+        self.says(0, "snapshot", "remove", "7d", self.path(1))
+
     def test_renames_are_followed_and_no_old_file_is_removed(self):
         self.shell("mkdir draft inbox; echo good | tee draft/text inbox/photo; seq 9999 > draft/a")
         then = moment()

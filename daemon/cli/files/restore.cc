@@ -26,6 +26,13 @@ std::int64_t wall_now_ns() {
   return std::chrono::nanoseconds(std::chrono::system_clock::now().time_since_epoch()).count();
 }
 
+/// Also takes a bare duration such as 2h, unless a snapshot has that name.
+std::optional<std::int64_t> typed_time(const std::string& text, const PastPath& path, std::int64_t now_ns) {
+  if (const auto time_ns = fs::parse_time(text, now_ns)) return time_ns;
+  const auto ago_ns = fs::parse_time(text + " ago", now_ns);
+  return ago_ns && !is_there(PastPath{path.mount}.in("at/" + text)) && errno == ENOENT ? ago_ns : std::nullopt;
+}
+
 std::string word_for(const PastPath& path, const std::string& below) {
   return pasteable(PastPath{path.mount, below}.live().string());
 }
@@ -207,7 +214,7 @@ int restore_as_copy(const RestoreOptions& options, const settle::Restoring& plan
 Result<settle::Restoring> restore_plan(const RestoreOptions& options, const PastPath& path) {
   settle::RestoreCall call;
   const auto now_ns = wall_now_ns();
-  if (const auto time_ns = fs::parse_time(options.at, now_ns); time_ns && *time_ns <= now_ns) {
+  if (const auto time_ns = typed_time(options.at, path, now_ns); time_ns && *time_ns <= now_ns) {
     call.set_at_ns(*time_ns);
   } else if (fs::check_snapshot_name(options.at.substr(0, options.at.rfind(".+"))) &&
              (is_there(PastPath{path.mount}.in("at/" + options.at)) || errno != ENOENT)) {
@@ -217,7 +224,7 @@ Result<settle::Restoring> restore_plan(const RestoreOptions& options, const Past
                                     " is not a time in the past, nor a snapshot; write it as '2 hours ago', 'yesterday "
                                     "18:00' or '2026-03-01 09:30', or see `kinfs snapshot list`");
   }
-  if (const auto until_ns = fs::parse_time(options.until, now_ns);
+  if (const auto until_ns = typed_time(options.until, path, now_ns);
       until_ns && call.has_at_ns() && *until_ns > call.at_ns()) {
     call.set_until_ns(*until_ns);
   } else if (!options.until.empty()) {
@@ -247,7 +254,7 @@ int restore(const RestoreOptions& options) {
   if (!first) return give_up(first.error());
   auto fixed = options;  // "1 hour ago" must stay one time
   const auto now_ns = wall_now_ns();
-  if (const auto time_ns = fs::parse_time(options.at, now_ns); time_ns && *time_ns <= now_ns)
+  if (const auto time_ns = typed_time(options.at, *path, now_ns); time_ns && *time_ns <= now_ns)
     fixed.at = fs::exact_time(*time_ns);
   const auto plan = restore_plan(fixed, *path);
   if (const int code = end_reading(*path, *first, kExitDone); code != kExitDone) return code;
