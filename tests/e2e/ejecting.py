@@ -109,6 +109,15 @@ class Ejecting(howto.Reader):
         self.assertEqual(*(described(self.desktop.path(top), False) for top in (SHARED, "/srv/wanted")))
         self.assertEqual(os.stat(self.on(self.desktop, "same")).st_ctime_ns, same)
 
+    def test_a_file_of_which_only_the_start_is_here_is_called_absent(self):
+        self.join_the_server("--roaming", "--evict")
+        write(self.on(self.server, "other"), os.urandom(150 << 20))  # reading it empties the cache of the mount
+        write(self.on(self.desktop, "film"), os.urandom(3 << 20))
+        self.shell(f"kinfs sync; cat {SHARED}/other >/dev/null; kinfs evict {SHARED}; kinfs pause")
+        with open(self.on(self.desktop, "film"), "rb") as film:  # the kernel keeps the start in its cache
+            os.posix_fadvise(film.fileno(), 64 << 10, 0, os.POSIX_FADV_DONTNEED)
+        self.assertNotIn("changed", self.shell(f"kinfs eject {SHARED}", ATTENTION, f"{SHARED}/film is absent"))
+
     def test_changes_during_the_copy_come_along(self):
         desktop = self.desktop
         self.init(desktop, "--mount", SHARED)

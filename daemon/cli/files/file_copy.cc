@@ -26,9 +26,18 @@ off_t next_data(const OpenPath& file, off_t offset, off_t size) {
 
 Result<Bytes> read_piece(const OpenPath& file, off_t offset, off_t size) {
   Bytes out(std::min(fs::kBlockBytes, static_cast<std::size_t>(size - offset)), '\0');
-  const auto got = ::pread(file.fd(), out.data(), out.size(), offset);
-  if (got < 0) return failure_at("read", file.path());
-  if (got != std::ssize(out)) return stays(file.path(), "was changed meanwhile");
+  // A short read may end at a part that is out of reach. Only the next read says so.
+  for (off_t done = 0; done < std::ssize(out);) {
+    const auto got = ::pread(file.fd(), out.data() + done, out.size() - done, offset + done);
+    if (got < 0 && errno == EHOSTUNREACH) {
+      return fail(Errc::kUnavailable, printable(file.path()) +
+                                          " is absent from this host, and no host that has it is "
+                                          "in reach; connect to one");
+    }
+    if (got < 0) return failure_at("read", file.path());
+    if (got == 0) return stays(file.path(), "was changed meanwhile");
+    done += got;
+  }
   return out;
 }
 
