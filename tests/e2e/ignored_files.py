@@ -12,8 +12,9 @@ from moving_in import ASIDE, Moving, fill, names_in
 from terminal import Running
 
 INIT = ("kinfs", "init", "--mount", SHARED, "--import")
+TAG = "Signature: 8a477f597d28d172789f06886806bc55\n"
 PROJECT = {"p/.gitignore": "node_modules/\n/target\ndata\nout\n*.log\n!keep.log\n", "p/node_modules/a": "",
-           "p/target/CACHEDIR.TAG": "", "p/data/run1": "", "p/data/env/pyvenv.cfg": "", "p/out/a": "",
+           "p/target/CACHEDIR.TAG": TAG, "p/data/run1": "", "p/data/env/pyvenv.cfg": "", "p/out/a": "",
            "p/.tox/not_ignored": "", "p/venv/pyvenv.cfg": "", "p/venv/.gitignore": "*", "p/venv/lib/a": ""}
 CACHES = ["p/data/env", "p/node_modules", "p/target", "p/venv/lib"]
 
@@ -45,6 +46,21 @@ class Choosing(Ignoring):
         self.says(self.server.run(*INIT, "--yes"), DONE, "\n  mine/\n")
         self.assertEqual(self.local_folders(self.server),
                          ["mine/sub", "p/data", "p/node_modules", "p/out", "p/target", "p/venv/lib"])
+
+    def test_work_beside_the_mark_of_a_cache_is_shared(self):
+        venv = {"pyvenv.cfg": "", ".gitignore": "*\n", "bin/activate": "", "lib/python3/a": ""}
+        trees = {"thesis": {**venv, "src/a": "", "src/__pycache__/a": ""}, "new": venv,
+                 "tagged": {**venv, "CACHEDIR.TAG": TAG, "main.py": ""},
+                 "p": {".gitignore": "/env\n/notes\n", "env/pyvenv.cfg": "", "env/data/a": "",
+                       "notes/CACHEDIR.TAG": "no signature"},
+                 "unsigned": {".gitignore": "*\n", "CACHEDIR.TAG": "", "work/a": ""}}
+        for host, answer, local in ((self.server, "--local-caches", ["thesis/src/__pycache__"]),
+                                    (self.laptop, "--yes", ["p/env", "p/notes", "unsigned/work"])):
+            for top, files in trees.items():
+                fill(host.path(f"{SHARED}/{top}"), files)
+            self.says(host.run(*INIT, answer), DONE)
+            self.sh("mkdir new/src thesis/data", host)
+            self.assertEqual(self.local_folders(host), ["new/bin", "new/lib", *local])
 
     def test_the_user_chooses_single_folders(self):
         server = self.server

@@ -1,7 +1,9 @@
 #include "daemon/cli/files/ignored_files.h"
 
+#include <fcntl.h>
 #include <fmt/format.h>
 #include <fnmatch.h>
+#include <unistd.h>
 
 #include <algorithm>
 #include <array>
@@ -11,6 +13,7 @@
 #include "daemon/cli/common/mounts.h"
 #include "daemon/cli/files/git_index.h"
 #include "daemon/cli/files/local.h"
+#include "fs/format/cache_marks.h"
 #include "fs/format/path_pattern.h"
 #include "fs/format/rule_chain.h"
 #include "fs/merge/siblings.h"
@@ -27,9 +30,25 @@ constexpr std::array kCacheNames{".cache", ".dart_tool",    ".gradle",       ".m
                                  ".nuxt",  ".parcel-cache", ".pytest_cache", ".ruff_cache", ".svelte-kit", ".tox",
                                  ".venv",  ".zig-cache",    "__pycache__",   "node_modules"};
 
-bool has_cache_mark(const OpenPath& folder, const std::string& below) {
-  return std::ranges::any_of(fs::kCacheMarks,
-                             [&](const char* mark) { return folder.status(below + mark).has_value(); });
+std::string start_of_cache_tag(const OpenPath& folder) {
+  if (const auto st = folder.status(fs::kCacheTagName); !st || !S_ISREG(st->st_mode)) return {};
+  const auto tag = folder.open(fs::kCacheTagName, O_RDONLY);
+  std::string out(fs::kCacheTagSignature.size(), '\0');
+  return tag && ::pread(tag->fd(), out.data(), out.size(), 0) > 0 ? out : "";
+}
+
+bool has_cache_mark(const OpenPath& folder) {
+  const auto names = [&folder] { return folder.names().value_or(std::vector<std::string>{"unknown"}); };
+  return fs::is_marked_cache(folder.status(fs::kVenvMarkName).has_value(), names, start_of_cache_tag(folder));
+}
+
+/// A virtual environment ignores all of its folder, which may be a project, or become one. So its `*` stands only for
+/// the folders that it has now, and for none in a project.
+void narrow_to_venv(const OpenPath& folder, bool is_cache, std::vector<std::string>& patterns) {
+  if (std::erase_if(patterns, fs::is_catch_all) == 0 || !is_cache) return;
+  for (const auto& name : folder.names().value_or(std::vector<std::string>())) {
+    if (const auto st = folder.status(name); st && S_ISDIR(st->st_mode)) patterns.push_back(pattern_for(name));
+  }
 }
 
 /// Whether a pattern matches only paths through a cache's name; or an exception, some of them.
@@ -184,7 +203,7 @@ void IgnoredSearch::enter(const OpenPath& folder, const std::string& below) {
 
 void IgnoredSearch::take_lines(const OpenPath& folder, const std::string& below) {
   auto& level = levels_.back();
-  const bool is_marked = has_cache_mark(folder, "");
+  const bool is_marked = has_cache_mark(folder);
   const auto is_for_caches = [](const IgnoreFile::Line& line) {
     return !line.pattern.starts_with('!') && speaks_of_caches(line.pattern);
   };
@@ -194,7 +213,10 @@ void IgnoredSearch::take_lines(const OpenPath& folder, const std::string& below)
     out_.troubles.insert(out_.troubles.end(), file.troubles.begin(), file.troubles.end());
     // Caches such as .venv bring a file that ignores all of their contents.
     const bool is_of_cache = is_marked && !file.lines_against(fs::kAnyFolderName).empty();
-    for (const auto& pattern : file.patterns()) {
+    auto patterns = file.patterns();
+    if (only_ == nullptr && !file.is_of_syncthing && folder.status(fs::kVenvMarkName))
+      narrow_to_venv(folder, is_marked, patterns);
+    for (const auto& pattern : patterns) {
       const bool is_own =
           file.is_of_syncthing || (only_ == nullptr && below.empty()) || (fs::is_catch_all(pattern) && !is_marked);
       const auto scope = is_own ? Scope::kThisHost : Scope::kAllHosts;
@@ -267,7 +289,8 @@ std::optional<Scope> IgnoredSearch::keep_single(const OpenPath& folder, const st
   // An exception in the same folder would win over the pattern.
   if (level.own.deciding(name, scope == Scope::kThisHost ? kSearchingHost : fs::kAllHosts) != nullptr)
     return std::nullopt;
-  const bool is_cache = std::ranges::count(kCacheNames, name) != 0 || has_cache_mark(folder, name + "/");
+  const bool is_cache =
+      std::ranges::count(kCacheNames, name) != 0 || folder.open_folder(name).map(has_cache_mark).value_or(false);
   // The patterns above a trash do not reach into it.
   if ((choice_.caches && is_cache) || choice_.folders.contains(path + "/") ||
       (choice_.all_lines && is_in_trash(path))) {

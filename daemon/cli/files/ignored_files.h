@@ -39,7 +39,8 @@ struct IgnoredFiles {
 /// Which of the ignored folders are to be local.
 struct LocalChoice {
   bool all_lines = false;  // each line of a .gitignore or .stignore becomes a pattern
-  /// The ignored folders that have one of fs::kCacheMarks or a name such as node_modules, and the lines for such names.
+  /// The ignored folders that fs::is_marked_cache() or a name such as node_modules shows to be caches, and the lines
+  /// for such names.
   bool caches = false;
   std::set<std::string> folders = {};  // some of IgnoredFiles::offered; each gets a pattern for just its path
 

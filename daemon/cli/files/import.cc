@@ -18,6 +18,7 @@
 #include "daemon/cli/files/local_calls.h"
 #include "daemon/cli/files/per_host.h"
 #include "fs/control/channel.h"
+#include "fs/format/cache_marks.h"
 #include "fs/format/file_time.h"
 #include "storage/base/whole_file.h"
 
@@ -528,11 +529,12 @@ void FolderImport::remove(const Original& original) {
   note(remove_original(from_, paths, original.stamp));
 }
 
-/// Whether find_ignored() reads the file.
+/// Whether find_ignored() reads the file. It tells a project from a virtual environment by all names in the folder.
 bool FolderImport::goes_last(const std::string& path) const {
   const auto name = last_name_of(path);
   return name == ".gitignore" || name == ".stignore" || ignore_files_.contains(path) || name == ".git" ||
-         is_read_from_git(path) || std::ranges::count(fs::kCacheMarks, name) != 0;
+         is_read_from_git(path) || name == fs::kCacheTagName ||
+         from_.status(path.substr(0, path.size() - name.size()) + fs::kVenvMarkName).has_value();
 }
 
 Result<void> FolderImport::remove_folders(const OpenPath& from, const OpenPath& to) {

@@ -6,6 +6,7 @@
 #include "daemon/base/status.h"
 #include "daemon/host/tree/folder_trail.h"
 #include "fs/format/audience.h"
+#include "fs/format/cache_marks.h"
 #include "fs/format/path_pattern.h"
 #include "fs/format/tops.h"
 #include "fs/settle/finder.h"
@@ -27,6 +28,26 @@ std::string plain_folder_path(const std::string& folder) {
 std::optional<fs::DirectoryId> folder_at_path(const Reader& store, const std::string& folder) {
   if (is_top_path(folder)) return fs::top_of(fs::split_volume(folder).volume);
   return follow_folders(store, {folder}).value_or(FolderTrail()).last();
+}
+
+bool is_cache_at(const Reader& store, const std::string& folder) {
+  const auto id = folder_at_path(store, folder);
+  if (!id) return false;
+  const auto partition = fs::partition_key(*id);
+  const auto shown = [&](const char* name) {
+    return fs::view_of(store.get({kVolumeHome, partition, fs::sort_key(name)}).value_or(Row{}), name).names;
+  };
+  const auto names = [&] {
+    std::vector<std::string> out;
+    for (const auto& [key, row] : store.scan(kVolumeHome, partition, "", {}).value_or(RowPage()).rows) {
+      const std::string name(key.empty() ? "" : fs::name_of(key));
+      if (!name.empty() && !fs::view_of(row, name).names.empty()) out.push_back(name);
+    }
+    return out;
+  };
+  const auto tags = shown(fs::kCacheTagName);
+  const bool has_tag = !tags.empty() && tags.front().entry.type == fs::FileType::kRegular;
+  return fs::is_marked_cache(!shown(fs::kVenvMarkName).empty(), names, has_tag ? tags.front().entry.content : "");
 }
 
 }  // namespace
@@ -95,7 +116,7 @@ std::set<PatternAudit::Finding> PatternAudit::judge(const Folder& folder) const 
     return out;
   }
   const auto add = [&](const fs::RuleChain::Cause& by, bool is_sweeping) {
-    if (std::ranges::any_of(fs::kCacheMarks, [&](const char* mark) { return has_name(by.folder, mark); })) return;
+    if (is_cache_at(store_, by.folder)) return;
     const bool is_mistake = !by.rule.is_deliberate && (has_name(by.folder, kIgnoreFileOfDevice) ||
                                                        (is_sweeping && has_name(by.folder, kIgnoreFileOfGit)));
     out.emplace(is_mistake ? Effect::kCoversByMistake : Effect::kCovers, by);

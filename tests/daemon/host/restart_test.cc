@@ -126,6 +126,30 @@ TEST_F(Restart, FindsAnOlderPatternOverASharedFolderWithoutReadingFiles) {
   EXPECT_EQ(patterns[0].covers, "/8/photos");
 }
 
+TEST_F(Restart, PassesOverThePatternsOfTrueCachesOnly) {
+  const auto write_text = [this](const std::string& folder, const std::string& name, const std::string& text) {
+    write(id_of(folder), name, {.size = text.size(), .file_id = md5(folder + name), .content = text});
+  };
+  for (const std::string name : {"project", "signed", "unsigned", "venv"}) {
+    write(fs::root_directory(), name, {.type = fs::FileType::kDirectory, .directory_id = id_of(name)});
+    fs::DirectoryAttributes attributes;
+    attributes.local_rules.set({.name = "*", .is_pattern = true}, true, Hlc{1});
+    Row row;
+    add_version(row, {.event = {ClientId{++writes}, 1, 1}, .hlc = Hlc{1}, .value = fs::encode(attributes)},
+                {NodeId{9}, 0xffff});
+    ASSERT_TRUE(disk.apply({.rows = {{key_of(id_of(name), ""), row}}}));
+  }
+  for (const char* name : {"project", "venv"}) write_text(name, "pyvenv.cfg", "");
+  write_text("project", "main.py", "");
+  write_text("signed", "CACHEDIR.TAG", "Signature: 8a477f597d28d172789f06886806bc55\n");
+  write_text("unsigned", "CACHEDIR.TAG", "");
+  count_a_start();
+  run();
+  std::set<std::string> named;
+  for (const auto& pattern : patterns) named.insert(pattern.folder);
+  EXPECT_EQ(named, (std::set<std::string>{"/project", "/unsigned"}));
+}
+
 TEST_F(Restart, AfterACrashInTheMiddleOfWorkFindsAStrayBlock) {
   const BlockKey stray{kVolumeHome, "stray", 0, sha256("stray")};
   ASSERT_TRUE(disk.put_block(stray, share("stray"), 1));
