@@ -38,6 +38,7 @@ target_sources(kinfs_cli PRIVATE files/per_host.cc)
 target_sources(kinfs_cli PRIVATE backup/backup.cc backup/backup_files.cc backup/backup_log.cc backup/backup_sources.cc
                backup/restic.cc desktop/notices.cc desktop/notify.cc desktop/troubles.cc)
 target_sources(kinfs_cli PRIVATE files/ignored_copy.cc)
+target_sources(kinfs_cli PRIVATE files/writer_check.cc)
 pkg_check_modules(GIT2 REQUIRED IMPORTED_TARGET libgit2)
 target_link_libraries(kinfs_cli PRIVATE PkgConfig::GIT2 PkgConfig::SYSTEMD)
 

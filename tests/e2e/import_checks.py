@@ -1,6 +1,7 @@
 """Tests what an import checks before it changes anything, whose the files are afterwards, and how --move goes on."""
 import os
 import re
+import unittest
 
 import lab as e2e
 from hosts import SHARED
@@ -13,8 +14,41 @@ from terminal import Running
 
 INIT = ("kinfs", "init", "--mount", SHARED, "--import")
 
+# Makes each disk answer as NFS 4 does for a file that its server has not delegated.
+LIKE_NFS = """#define _GNU_SOURCE
+#include <errno.h>
+#include <linux/fcntl.h>
+#include <linux/magic.h>
+#include <sys/syscall.h>
+#include <sys/vfs.h>
+#include <unistd.h>
+int fcntl(int fd, int call, long argument) {
+  if (call == F_SETLEASE) return errno = EAGAIN, -1;
+  return syscall(SYS_fcntl, fd, call, argument);
+}
+int fcntl64(int fd, int call, long argument) { return fcntl(fd, call, argument); }
+int fstatfs64(int fd, struct statfs64 *disk) {
+  int failed = syscall(SYS_fstatfs, fd, disk);
+  if (!failed && disk->f_type != FUSE_SUPER_MAGIC) disk->f_type = NFS_SUPER_MAGIC;
+  return failed;
+}
+int fstatfs(int fd, struct statfs *disk) { return fstatfs64(fd, (struct statfs64 *)disk); }
+"""
+
 
 class Checks(Moving):
+    @unittest.skipIf(e2e.SANITIZED, "a sanitizer's library must be the first")
+    def test_a_refused_lease_on_nfs_is_no_open_file(self):
+        server = self.server
+        server.must("cc", "-shared", "-fPIC", "-x", "c", "-", "-o", "/srv/nfs.so", stdin=LIKE_NFS.encode())
+        fill(server.path(SHARED), {"busy": "1", "idle": "2", "read": "3"})
+        command = ("env", "LD_PRELOAD=/srv/nfs.so", *INIT)
+        said = self.says(server.run("sh", "-c", f'exec 3>>{SHARED}/busy 4<{SHARED}/read; ("$@" 3>&- 4<&-); exit', "sh",
+                                    *command), ATTENTION)
+        self.assertEqual(set(re.findall(r"(\w+) is open for writing", said)), {"busy"})
+        self.says(server.run(*command), DONE)
+        self.assertEqual(names_in(server.path(SHARED)), {"busy", "idle", "read"})
+
     def test_a_dry_run_and_a_no_change_nothing(self):
         server, laptop = self.server, self.laptop
         for host in (server, laptop):

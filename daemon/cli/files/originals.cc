@@ -2,9 +2,9 @@
 
 #include <fcntl.h>
 
-#include <csignal>
 #include <filesystem>
 
+#include "daemon/cli/files/writer_check.h"
 #include "fs/format/file_time.h"
 #include "storage/base/printable.h"
 
@@ -47,15 +47,10 @@ Result<OpenPath> open_folder_of(const OpenPath& top, const std::string& path) {
 
 std::string last_name_of(const std::string& path) { return path.substr(path.rfind('/') + 1); }
 
-/// The kernel grants no read lease while a file is open for writing.
 Result<OpenPath> open_unwritten(const OpenPath& folder, const std::string& name) {
   auto file = folder.open(name, O_RDONLY);
-  if (!file) return file;
-  ::fcntl(file->fd(), F_SETSIG, SIGURG);  // a broken lease must not end this process
-  if (::fcntl(file->fd(), F_SETLEASE, F_RDLCK) != 0 && errno == EAGAIN)
-    return fail(Errc::kBusy, printable(file->path()) + " is open for writing; end the program that has it");
-  ::fcntl(file->fd(), F_SETLEASE, F_UNLCK);
-  return file;
+  if (!file || !has_writer(*file)) return file;
+  return fail(Errc::kBusy, printable(file->path()) + " is open for writing; end the program that has it");
 }
 
 Result<void> remove_original(const OpenPath& top, const std::vector<std::string>& paths, const OriginalStamp& stamp) {

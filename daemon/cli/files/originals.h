@@ -18,8 +18,7 @@ Result<OpenPath> open_originals(const std::string& path);
 Result<OpenPath> open_folder_of(const OpenPath& top, const std::string& path);
 /// Returns the part of `path` after its last slash.
 std::string last_name_of(const std::string& path);
-/// Opens a file for reading. Fails with kBusy if a program has it open for writing. The kernel tells that only to root
-/// and to the file's owner, and only about this machine.
+/// Opens a file for reading. Fails with kBusy if a program has it open for writing. See has_writer().
 Result<OpenPath> open_unwritten(const OpenPath& folder, const std::string& name);
 
 /// Removes the names of one file at `paths` below `top`, unless it has another stamp or is open for writing.

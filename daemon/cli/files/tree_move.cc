@@ -2,25 +2,17 @@
 
 #include <fcntl.h>
 #include <fmt/format.h>
-#include <signal.h>
 #include <unistd.h>
 
 #include <cerrno>
 
 #include "daemon/cli/common/session.h"
 #include "daemon/cli/files/tree_copy.h"
+#include "daemon/cli/files/writer_check.h"
 #include "fs/merge/siblings.h"
 
 namespace kinfs::daemon {
 namespace {
-
-/// The kernel grants no read lease on a file that is open for writing.
-bool has_writer(const OpenPath& file) {
-  ::fcntl(file.fd(), F_SETSIG, SIGURG);  // a broken lease must not end this process, as SIGIO would
-  if (::fcntl(file.fd(), F_SETLEASE, F_RDLCK) != 0) return errno == EAGAIN;
-  ::fcntl(file.fd(), F_SETLEASE, F_UNLCK);
-  return false;
-}
 
 Result<void> remove_original(Result<bool> is_same, const OpenPath& from, const std::string& name, const OpenPath& to) {
   if (!is_same) return pass(std::move(is_same));
