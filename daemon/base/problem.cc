@@ -41,6 +41,7 @@ std::string_view name_of(Problem::Kind kind) {
     case kLacksCopies: return "lacks_copies";
     case kUnreachableFiles: return "unreachable_files";
     case kLostFiles: return "lost_files";
+    case kBackupPassword: return "backup_password";
     case kBackupOverdue: return "backup_overdue";
     case kMount: return "mount";
     case kFilesOutside: return "files_outside";

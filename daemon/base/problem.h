@@ -49,6 +49,7 @@ struct Problem {
     kLacksCopies,
     kUnreachableFiles,
     kLostFiles,
+    kBackupPassword,
     kBackupOverdue,  // the subject is the host that makes it
     // The subject is a path.
     kMount,

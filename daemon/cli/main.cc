@@ -469,7 +469,7 @@ void add_history(CLI::App& app, Words& w, Run& run) {
   l->callback([&] { run = [&] { return log_versions(w.history); }; });
   auto* r = app.add_subcommand("restore", "bring back a removed file or folder, or an earlier state");
   r->add_option("PATH", w.restore.path, "a file or folder in a mount")->required()->check(is_word);
-  r->add_option("--at", w.restore.at, "a snapshot, or a time such as '2 hours ago' or 'yesterday 18:00'")
+  r->add_option("--at", w.restore.at, "a snapshot, or a time such as 2h, '2 hours ago' or 'yesterday 18:00'")
       ->check(is_word);
   r->add_option("--to", w.restore.to, "put it at this path instead")->check(is_word);
   r->add_flag("--exact", w.restore.is_exact, "also remove the names that came later; the history keeps them")
@@ -603,6 +603,8 @@ void add_backup(CLI::App& app, Words& w, Run& run) {
   b->add_flag(kScheduledOption, w.backup.is_scheduled)->group("");
   b->add_flag("--stop", w.backup.stops, "end the daily backup")
       ->excludes("REPOSITORY", "--daily", "--password-file", "--new");
+  b->add_flag("--confirm", w.backup.confirms, "show that you have a copy of the password that kinfs has made")
+      ->excludes("REPOSITORY", "--daily", "--password-file", "--new", "--stop");
   b->add_option("--host", w.backup.host, "that of this other host")->check(is_word)->needs("--stop");
   b->callback([&] { run = [&] { return backup(w.backup, w.socket); }; });
 }

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "daemon/base/status_json.h"
+#include "daemon/cli/common/backup_password.h"
 #include "daemon/cli/common/conflict_search.h"
 #include "daemon/cli/common/conflict_stamp.h"
 #include "daemon/cli/common/history_notices.h"
@@ -83,6 +84,7 @@ Result<Json> PageOverview::now() {
   const auto socket = socket_of(tree);
   add_mount_status(*status, socket);
   add_pin_status(*status);
+  add_backup_password_status(*status, socket);
   add_history_notices(*status);
   const auto trees = with_other_volumes(tree);
   Json out{{"top", printable(tree.top)}, {"status", json_of(std::move(*status))}, {"changes", changes_in(trees)}};

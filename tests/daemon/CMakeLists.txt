@@ -26,6 +26,7 @@ add_executable(laptop_test host/tree/laptop_test.cc)
 target_link_libraries(laptop_test PRIVATE kinfs_simulation GTest::gtest_main)
 gtest_discover_tests(laptop_test PROPERTIES TIMEOUT 300)
 target_sources(daemon_test PRIVATE host/past/snapshots_test.cc cli/ignore_file_test.cc)
+target_sources(daemon_test PRIVATE cli/shell_variables_test.cc)
 
 # Runs the built programs as a user does, without mounts. All of them are built into one folder.
 find_package(Python3 REQUIRED COMPONENTS Interpreter)

@@ -3,6 +3,7 @@ import glob
 import json
 import os
 import re
+import shutil
 import signal
 import stat
 import subprocess
@@ -31,6 +32,12 @@ chown -R 1234:2345 letters; chmod 750 letters; chmod 600 letters/one; chown -h 7
 touch -d '2001-02-03 04:05:06.789' film letters/old"""
 
 
+def commands_of_page(number):
+    """Returns one of the manual's blocks of commands, with a cache that stays on the host."""
+    block = re.findall(r"^\.Bd .*?\n(.*?)^\.Ed", PAGE, re.MULTILINE | re.DOTALL)[number]
+    return "export XDG_CACHE_HOME=/srv/cache\n" + block.replace("\\e\n", "")
+
+
 def described(top):
     """Returns all that a backup must keep of the tree at `top`."""
     out, inodes = {}, {}
@@ -50,6 +57,16 @@ class Backups(Joining):
         for host in others:
             self.join(host, self.invite(first), "--mount", SHARED)
         self.keep_cache_apart(first)
+        self.plug_disk_in(first)
+
+    def plug_disk_in(self, host):
+        host.must("sh", "-ec", "mkdir -p /srv/disk; mount -t tmpfs none /srv/disk")
+
+    def problems(self, host):
+        return [one["kind"] for one in host.status()["problems"]]
+
+    def confirm(self, host):
+        host.must("kinfs", "backup", "--confirm", stdin=read(host.path(PASSWORD)))
 
     def keep_cache_apart(self, host):
         host.must("sh", "-c", "umask 077; echo 'export RESTIC_CACHE_DIR=\"/srv/cache\"' >/etc/kinfs/backup.env")
@@ -85,7 +102,7 @@ class OneHost(Backups):
         host.must("sh", "-ec", "kinfs volume create photos --files; mkdir /srv/photos; kinfs mount photos /srv/photos; "
                                "echo sea > /srv/photos/beach; kinfs umount /srv/photos")
         self.says(host.run("kinfs", "status"), DONE, "backup            none")
-        self.backup(host, DONE, "Made the repository", "Its password is in " + PASSWORD, "has 6 files", "same disk")
+        self.backup(host, DONE, "Made the repository", "password from " + PASSWORD, "has 6 files")
         self.assertEqual(stat.S_IMODE(os.stat(host.path(PASSWORD)).st_mode), 0o600)
         self.assertEqual(self.restic(host, "dump", "latest", "/run/kinfs-backup/photos/beach"), "sea\n")
         self.assertEqual(host.must("findmnt", "-rnt", "fuse.kinfs", "-o", "TARGET").split(), [SHARED])
@@ -115,6 +132,7 @@ class OneHost(Backups):
         self.assertEqual(host.status()["backups"], [])
         host.start()
         self.backup(host, DONE)
+        self.confirm(host)
         self.assertNotIn("has failed", host.must("kinfs", "status"))
 
     def while_restic_reads(self, action):
@@ -140,24 +158,86 @@ class OneHost(Backups):
         self.backup(self.host, DONE)
         self.assertEqual(self.tags(self.host)[-1], ["kinfs"])
 
-    def test_a_password_from_an_interrupted_run_is_named(self):
-        self.host.must("sh", "-c", f"umask 077; echo left-behind >{PASSWORD}")
-        self.backup(self.host, DONE, "Its password is in " + PASSWORD)
-        self.assertNotIn("password", self.backup(self.host, DONE))
+    def test_a_folder_that_is_moved_in_each_attempt_fails_the_backup(self):
+        host = self.host
+        # This restic has the folder out of its sight during each backup, and so says nothing of it.
+        write(host.path("/srv/restic"), f"""#!/bin/sh
+[ $1 != backup ] || mv {SHARED}/letters {SHARED}/.away
+[ $1 != backup ] || set -- backup --exclude=.away $(shift; echo "$@")
+{shutil.which("restic")} "$@" || exit
+[ $1 != backup ] || mv {SHARED}/.away {SHARED}/letters""")
+        os.chmod(host.path("/srv/restic"), 0o755)
+        self.says(host.run("sh", "-c", f"PATH=/srv:$PATH kinfs backup {REPOSITORY}"), ATTENTION,
+                  f"(1):\n  {SHARED}/letters\n", "incomplete")
+        self.assertNotIn(["kinfs"], self.tags(host))
+
+    def test_the_lock_of_a_dead_program_is_removed(self):
+        host = self.host
+        self.backup(host, DONE)
+        # restic takes its lock before it reads the index.
+        index = os.listdir(host.path(REPOSITORY + "/index"))[0]
+        host.run("strace", "-fo", "/dev/null", "-P", f"{REPOSITORY}/index/{index}", "-e", "inject=openat:signal=KILL",
+                 "restic", "--no-cache", "-r", REPOSITORY, "-p", PASSWORD, "prune")
+        self.assertNotEqual(os.listdir(host.path(REPOSITORY + "/locks")), [])
+        self.backup(host, DONE)
+
+    def test_a_made_up_password_needs_attention_until_it_is_confirmed(self):
+        host = self.host
+        self.says(host.run("kinfs", "backup", "--confirm"), ATTENTION, "there is no " + PASSWORD)
+        self.backup(host, DONE, "password from " + PASSWORD, "backup --confirm")
+        self.says(host.run("kinfs", "status"), ATTENTION, PASSWORD, "backup --confirm")
+        password = read(host.path(PASSWORD)).strip()
+        for wrong in (b"", b"y\n", password[1:]):
+            self.says(host.run("kinfs", "backup", "--confirm", stdin=wrong), REFUSED, "not the password")
+        self.backup(host, DONE, "backup --confirm", options=(REPOSITORY, "--password-file", PASSWORD))
+        self.assertIn("backup_password", self.problems(host))
+        self.says(host.run("kinfs", "backup", "--confirm", stdin=b" " + password + b"\r\n"), DONE)
+        self.assertNotIn("backup_password", self.problems(host))
+        self.assertNotIn("password", self.backup(host, DONE))
+        os.unlink(host.path(PASSWORD))
+        self.backup(host, DONE, "backup --confirm", options=(REPOSITORY + "2",))
+        self.assertIn("backup_password", self.problems(host))
+
+    def test_a_password_of_the_user_counts_as_kept(self):
+        host = self.host
+        for number, line in enumerate((f"umask 077; echo my own >{PASSWORD}; exec",
+                                       f"rm {PASSWORD}; RESTIC_PASSWORD={'a' * 40} exec")):
+            done = host.run("sh", "-c", f"{line} kinfs backup --daily {REPOSITORY}{number}")
+            self.assertNotIn("password", self.says(done, ATTENTION, "The backup has", "crontab"))
+            self.assertNotIn("backup_password", self.problems(host))
+
+    def test_a_backup_on_the_disk_of_the_data_does_not_count(self):
+        host = self.host
+        self.backup(host, ATTENTION, "The backup has", "does not count", options=("/srv/usb/kinfs",))
+        self.assertEqual(host.status()["backups"], [])
+        host.must("sh", "-ec", "cd /srv; mkdir image; truncate -s 32M file; mkfs.ext4 -q file; "
+                               "mount -o loop file image; ln -s /srv/usb disk/link")
+        for place in ("/srv/usb/kinfs", "local:/srv/new/deep", "/srv/image/kinfs", "/srv/disk/link"):
+            self.backup(host, REFUSED, "same disk", options=("--daily", place))
+        self.assertFalse(os.path.exists(host.path("/srv/new")))
+        host.must("mount", "-t", "tmpfs", "none", "/srv/usb")
+        self.backup(host, ATTENTION, "Made the repository", "crontab", options=("--daily", "/srv/usb/kinfs"))
+        self.assertIn("last_good", host.status()["backups"][0])
+        host.must("umount", "/srv/usb")
+        self.backup(host, ATTENTION, "does not count", options=("--scheduled",))
+        self.says(host.run("kinfs", "status"), None, "none is done yet", "same disk")
 
     def test_the_commands_of_the_manual(self):
         host = self.host
         host.must("sh", "-ec", f"cd {SHARED}; kinfs local photos/cache; echo own > photos/cache/thumbnail; "
                                "mount -t tmpfs none /mnt")
+        os.setxattr(self.on(host, "film"), "user.rating", b"5")
         for _ in range(3):
             self.backup(host, DONE, options=("/mnt/disk/kinfs",))
-        host.must("sh", "-ec", f"cd {SHARED}; rm photos/cache/thumbnail film shortcut")
-        lines = re.findall(r"^(?:export|restic) .*", PAGE.replace("\\e\n", ""), re.MULTILINE)
-        *first, last = (line for line in lines if line.startswith(("export", "restic forget", "restic restore")))
-        host.must("env", "XDG_CACHE_HOME=/srv/cache", "sh", "-ec",
-                  "\n".join([*first, f"test -f {SHARED}/photos/cache/thumbnail -a ! -e {SHARED}/film", last]))
-        self.assertEqual(os.path.getsize(self.on(host, "film")), 3_000_000)
+        before = described(self.on(host, ""))
+        host.must("sh", "-ec", f"cd {SHARED}; rm photos/cache/thumbnail film; echo worse > letters/one")
+        host.must("sh", "-ec", commands_of_page(0) + commands_of_page(1) + commands_of_page(2) +
+                  f"test -f {SHARED}/photos/cache/thumbnail -a ! -e {SHARED}/film")
         self.assertLess(len(json.loads(self.restic(host, "snapshots", "--json", repository="/mnt/disk/kinfs"))), 3)
+        host.must("sh", "-ec", commands_of_page(0) + commands_of_page(2).replace("/photos", ""))
+        self.assertEqual(described(self.on(host, "")), before)
+        host.run("sh", "-c", commands_of_page(0) + commands_of_page(3))  # only for an empty folder
+        self.assertEqual(described(self.on(host, "")), before)
 
     def test_bad_input_names_the_way_out(self):
         host = self.host
@@ -188,6 +268,7 @@ class Unreadable(Backups):
         write(self.on(server, "film"), os.urandom(5 << 20))
         self.join(laptop, self.invite(server), "--mount", SHARED, "--roaming")
         self.keep_cache_apart(laptop)
+        self.plug_disk_in(laptop)
         laptop.must("kinfs", "sync")
         laptop.run("kinfs", "evict", SHARED + "/film")
         server.kill("kinfsd")
@@ -248,6 +329,7 @@ class Daily(Backups):
         host.must("sh", "-ec", f"""mkdir /run/bin; mount --bind {host.programs} /run/bin
             mknod -m 666 /run/fuse c 10 229; mount --bind /run/fuse /dev/fuse
             install -d -o 65534 /srv/home /run/user/65534 /run/user/65534/systemd
+            mkdir /srv/home/disk; mount -t tmpfs none /srv/home/disk
             for log in /srv/systemctl.log /var/log/kinfsd.log; do install -o 65534 /dev/null $log; done""")
 
         def user(script):
@@ -286,7 +368,10 @@ class Fire(Backups):
         self.start_cluster(four, five)
         server.admit(four)
         write(four.path(PASSWORD), password)
-        self.restic(four, "restore", "latest", "--tag", "kinfs", "--target", "/", repository=repository)
+        os.chmod(four.path(PASSWORD), 0o600)
+        four.must("sh", "-ec", commands_of_page(0).replace("/mnt/disk/kinfs", repository) + commands_of_page(3))
+        self.backup(four, DONE, options=(repository,))
+        self.assertNotIn("backup_password", self.problems(four))  # the user has brought it
         four.must("kinfs", "sync")
         four.kill("kinfsd", "mount.kinfs")
         wait_until(lambda: described(self.on(five, "")).keys() == before.keys(), 10, "the names have arrived")

@@ -41,7 +41,9 @@ class FirstHour(backup.Backups):
             line = line.replace("@server:", f"@{self.server.address}:")
             if line == "kinfs status":  # a reader takes a moment to type it
                 wait_until(lambda: host.run("kinfs", "status").returncode == DONE, 20, host.status)
-            done = host.run("env", "HOME=/srv", "sh", "-c", line) if prompt == "#" else self.as_user(host, line)
+            typed = said[-1].encode() if line.endswith("--confirm") else b""
+            done = (host.run("env", "HOME=/srv", "sh", "-c", line, stdin=typed) if prompt == "#" else
+                    self.as_user(host, line))
             # `kinfs conflicts` exits with 1 when it lists one.
             said.append(self.says(done, 1 if line.startswith("kinfs conflicts") else DONE))
             print(f"{name}{prompt} {line}\n{said[-1]}", end="", flush=True)
@@ -68,6 +70,7 @@ class FirstHour(backup.Backups):
         self.keep_cache_apart(self.server)
         self.let_systemd_run(self.server)
         self.assertEqual(self.follow("The backup")[-1], MERGED)
+        self.assertNotIn("backup_password", self.problems(self.server))
         self.follow("The way out")
         self.assertEqual(self.laptop.pids("kinfsd") + self.laptop.pids("mount.kinfs"), [])
         for host in self.hosts.all:

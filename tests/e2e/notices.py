@@ -164,7 +164,7 @@ class Backups(OnADesktop):
         done = run("unshare", "--mount", "sh", "-c", 'mount -t tmpfs none ~root; exec "$@"', "sh", "env",
                    f"LD_PRELOAD={library}", "FAKETIME=-3d", "NO_FAKE_STAT=1", "FAKETIME_DONT_FAKE_MONOTONIC=1",
                    self.for_users, "--socket", self.lab.state("host1", "kinfsd.sock"),
-                   "backup", "--daily", self.home + "/vault", env=settings)
+                   "backup", "--daily", os.path.expanduser("~root/vault"), env=settings)
         self.assertIn(b"The backup has", done.stdout, done.stderr)
         self.assertIn("the daily backup of host1 is overdue", self.notice("The backup is overdue")["text"])
         self.assertEqual(self.shown("vault"), [])

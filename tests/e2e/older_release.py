@@ -438,7 +438,7 @@ class Backups(LabTest):
     def test_a_backup_is_made_and_not_recorded_during_an_upgrade(self):
         restart(self.lab, 1, e2e.BIN)
         write(self.path(1, "letter"), "dear")
-        home = self.enterContext(tempfile.TemporaryDirectory())
+        home = self.enterContext(tempfile.TemporaryDirectory(dir="/dev/shm"))  # not on the disk of the data
 
         def backup(*options):
             return e2e.run(e2e.program("kinfs"), "--socket", self.lab.state("host1", "kinfsd.sock"), "backup",

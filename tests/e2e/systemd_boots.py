@@ -54,10 +54,11 @@ class Boots(unittest.TestCase):
 
     def ask_for_daily_backups(self):
         run = self.machine.must
-        self.assertIn("`kinfs backup --stop` ends", run("kinfs backup --daily /srv/vault"))
+        run("echo /dev/vdb /mnt ext4 defaults >>/etc/fstab; mount /mnt; install -d -o user /mnt/user")
+        self.assertIn("`kinfs backup --stop` ends", run("kinfs backup --daily /mnt/vault"))
         self.assertIn("`kinfs --instance work backup --stop` ends",
-                      run("kinfs --instance work backup --daily /srv/safe"))
-        run(f"{USER} kinfs backup --daily vault")
+                      run("kinfs --instance work backup --daily /mnt/safe"))
+        run(f"{USER} kinfs backup --daily /mnt/user/vault")
         run(OVERDUE.format(name="kinfs-backup", **SYSTEM))
         run(OVERDUE.format(name="kinfs-backup-work", **SYSTEM))
         run(OVERDUE.format(name="kinfs-backup", units="/home/user/.config/systemd/user",
@@ -74,9 +75,9 @@ class Boots(unittest.TestCase):
             run(f"""{who} sh -c 'exec >"$0/letter"; echo dear; exec sleep 1000' {shlex.quote(folder)} & true""")
             self.comes_to_print(f"{who} stat -c %s {shlex.quote(folder)}/letter", "5\n")
         self.machine.reboot()
-        for repository, folder, settings in (("/srv/vault", SHARED, "/etc/kinfs"),
-                                             ("/srv/safe", "/srv/work", "/etc/kinfs/instances/work"),
-                                             ("/home/user/vault", "/home/user/Shared", "/home/user/.config/kinfs")):
+        for repository, folder, settings in (("/mnt/vault", SHARED, "/etc/kinfs"),
+                                             ("/mnt/safe", "/srv/work", "/etc/kinfs/instances/work"),
+                                             ("/mnt/user/vault", "/home/user/Shared", "/home/user/.config/kinfs")):
             self.comes_to_print(f"restic -q --no-lock -r {repository} -p {settings}/backup.password "
                                 f"dump --tag kinfs latest {folder}/letter", "dear\n")
         self.assertEqual(run(f"cat {shlex.quote(ODD)}/letter; systemctl --failed --no-legend"), "dear\n")

@@ -138,7 +138,8 @@ class VirtualMachine:
 
 
 class InstalledMachine(VirtualMachine):
-    """A Debian that apt has installed on a disk, and that systemd boots. `packages` are names, or files of packages."""
+    """A Debian that apt has installed on a disk, and that systemd boots. `packages` are names, or files of packages.
+    /dev/vdb is a second disk, with an empty file system."""
 
     def __init__(self, hosts, packages):
         self.hosts, root = hosts, hosts.directory + "/machine"
@@ -149,8 +150,10 @@ class InstalledMachine(VirtualMachine):
         write(root + "/etc/systemd/system/console.service", CONSOLE)
         must("chroot", root, "sh", "-ec", "systemctl enable console.service; systemctl mask serial-getty@ttyS0.service")
         must("mkfs.ext4", "-qd", root, root + ".disk", "6G")
+        must("mkfs.ext4", "-q", root + ".spare", "256M")
         self.power_on(root + "/vmlinuz", root + "/initrd.img", "root=/dev/vda rw net.ifnames=0 systemd.show_status=0",
-                      "-drive", f"if=virtio,format=raw,cache=unsafe,file={root}.disk")
+                      "-drive", f"if=virtio,format=raw,cache=unsafe,file={root}.disk",
+                      "-drive", f"if=virtio,format=raw,cache=unsafe,file={root}.spare")
 
     def reboot(self):
         ask(self.console, "systemctl reboot\n", "booted\n")

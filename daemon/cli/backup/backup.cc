@@ -5,10 +5,15 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include <array>
+#include <iostream>
+
 #include "cluster/net/event_loop.h"
 #include "daemon/cli/backup/backup_files.h"
 #include "daemon/cli/backup/backup_log.h"
 #include "daemon/cli/backup/backup_sources.h"
+#include "daemon/cli/backup/inventory.h"
+#include "daemon/cli/backup/same_disk.h"
 #include "daemon/cli/common/conflict_search.h"
 #include "daemon/cli/common/host_status.h"
 #include "daemon/cli/common/meter.h"
@@ -21,10 +26,10 @@
 namespace kinfs::daemon {
 namespace {
 
-constexpr std::size_t kMostFailureBytes = 500;
-/// A file that a program replaces all the time may fail once without being damaged. A folder that has vanished may only
-/// have got another name.
-constexpr int kBackupAttempts = 2;
+constexpr std::size_t kMostFailureBytes = 500, kMostTypedBytes = 4096;
+/// A file that a program replaces all the time may fail once without being damaged, and each attempt may miss files
+/// that are moved meanwhile.
+constexpr int kBackupAttempts = 3;
 
 /// Whether a program has removed the file after restic had listed it. restic's JSON cannot name a path that is not
 /// UTF-8.
@@ -32,6 +37,15 @@ bool has_vanished(const std::string& path) {
   struct stat st {};
   return path.starts_with('/') && path.find("\uFFFD") == std::string::npos && ::lstat(path.c_str(), &st) != 0 &&
          errno == ENOENT;
+}
+
+/// Prints `paths` below `heading`, and returns the failure of a backup that lacks them.
+tl::unexpected<Error> incomplete_backup(const std::string& heading, const std::vector<std::string>& paths,
+                                        std::string_view way_out) {
+  print_paths(heading + ", so the backup lacks them", paths);
+  return fail(Errc::kNotFound,
+              fmt::format("the backup is incomplete, since it lacks {}{}. {}", pasteable(paths.front()),
+                          paths.size() > 1 ? fmt::format(" and {} more", paths.size() - 1) : "", way_out));
 }
 
 /// One run of the command for one repository.
@@ -53,17 +67,19 @@ class BackupRun {
   Result<void> set_up_daily();
   Result<Restic::Saved> save(const Restic& restic);
   void print_success(const Restic::Saved& saved) const;
+  Error same_disk_error() const;
   /// Returns whether the cluster has the outcome now, or needs none.
-  bool tell_cluster(const Result<Restic::Saved>& saved);
+  bool tell_cluster(Result<Restic::Saved> saved);
 
   const BackupOptions& options_;
   const std::string socket_;
   const Status status_;
   const std::string repository_;
   const BackupFiles files_{socket_};
+  const bool is_on_same_disk_ = repository_.starts_with('/') && share_a_disk(repository_, status_.disk.path);
   std::vector<BackupRecord> records_;
   BackupRecord record_;
-  bool has_made_ = false, lacks_timer_ = false;
+  bool has_made_ = false, lacks_timer_ = false, uses_own_password_ = false;
 };
 
 /// A timer lacks the variables of this shell, so the file must be noted for it.
@@ -97,27 +113,36 @@ Result<Restic> BackupRun::open_repository() {
   if (!environment) return pass(std::move(environment));
   (*environment)["RESTIC_REPOSITORY"] = repository_;
   const auto file = environment->contains("RESTIC_PASSWORD_FILE") ? environment->at("RESTIC_PASSWORD_FILE") : "";
-  const bool lacks_password = file == files_.password_file() && !path_exists(file);
+  uses_own_password_ = file == files_.password_file();
+  const bool lacks_password = uses_own_password_ && !path_exists(file);
   auto restic = Restic::find(std::move(*environment), is_unattended);
   if (!restic) return restic;
   if (auto made = lacks_password ? files_.make_password() : Result<void>(); !made) return pass(std::move(made));
   auto opened = restic->open();
   if (!opened && opened.error().code == Errc::kNotFound) opened = create_repository(*restic, opened.error());
-  // An earlier run may have made the password, and have been interrupted before it said so.
-  const bool is_news = lacks_password || (file == files_.password_file() && !files_.knows_repository(repository_));
-  if ((opened || has_made_) && is_news) {
-    fmt::print("Its password is in {}. Keep a copy away from these hosts: without it, nobody can read the backup.\n",
-               printable(file));
+  // This host has made neither the password nor the repository, so the user has brought both.
+  if (opened && uses_own_password_ && !has_made_ && files_.is_unused()) opened = files_.note_password_kept();
+  // A folder on the data's disk may be a mount point that lacks its disk. That disk is to get a repository later.
+  if (opened && !is_on_same_disk_) opened = files_.note_repository(repository_);
+  if (opened && uses_own_password_ && is_password_unconfirmed(files_.stem())) {
+    fmt::print("Nobody can read the backup without the password that kinfs has made for it.\nSo {}.\n",
+               printable(confirm_password_words(files_.stem(), socket_)));
+    (void)std::fflush(stdout);
   }
-  if (opened) return files_.note_repository(repository_).and_then([&restic] { return restic; });
+  if (opened) return restic;
   auto error = opened.error();
   // An interrupt may have come after the repository had got this password.
   if (lacks_password && error.code != Errc::kCancelled && !has_made_) ::unlink(file.c_str());
-  if (error.code == Errc::kAccess) {
+  if (error.code == Errc::kAccess && file.empty()) {
+    error.text = fmt::format(
+        "the repository {} has another password than the variable of restic gives; if {} sets it, put the value in "
+        "single quotes",
+        printable(record_.repository), printable(files_.variables_file()));
+  } else if (error.code == Errc::kAccess) {
     error.text = fmt::format(
         "the repository {} has another password; put that into {}, or name its file with "
         "--password-file",
-        printable(record_.repository), printable(file.empty() ? files_.password_file() : file));
+        printable(record_.repository), printable(file));
   } else if (options_.is_daily) {
     error.text += fmt::format(
         "\nA daily backup gets no variables of this shell, no ssh-agent and no terminal. Give ssh "
@@ -163,26 +188,30 @@ Result<Restic::Saved> BackupRun::save(const Restic& restic) {
       [&](Session session) { return sources.open(session, status_, socket_, files_.mounts_folder()); });
   if (!opened) return pass(std::move(opened));
   for (int attempt = 1;; ++attempt) {
+    const Inventory inventory(sources.folders());
     auto saved = restic.save(status_.node.name, sources.folders());
     if (!saved) return saved;
+    auto gaps = inventory.gaps_of(restic, saved->snapshot);
+    if (!gaps) return pass(std::move(gaps));
     if (auto whole = sources.check_still_mounted(); !whole) return pass(std::move(whole));
-    if (!saved->unread.empty() && attempt < kBackupAttempts) continue;
-    if (std::ranges::all_of(saved->unread, has_vanished)) {
-      print_paths("These were removed or moved during the backup, so it lacks them", saved->unread);
+    std::erase_if(saved->unread, has_vanished);
+    // A file that is gone may live on as a copy, as after a move to another volume.
+    if (saved->unread.empty() && gaps->missed.empty() && (gaps->removed.empty() || attempt > 1)) {
+      print_paths("These were removed or replaced during the backup, so it lacks them", gaps->removed);
       sources.print_left_out(status_);
       return restic.mark_good(saved->snapshot).and_then([&saved] { return saved; });
     }
-    std::erase_if(saved->unread, has_vanished);
-    print_paths("These cannot be read, so the backup lacks them", saved->unread);
-    return fail(Errc::kNotFound,
-                fmt::format("the backup is incomplete, since {} cannot be read{}. `kinfs status` names lost files, and "
-                            "the files of other users need a backup by root",
-                            pasteable(saved->unread.front()),
-                            saved->unread.size() > 1 ? fmt::format(", nor {} more", saved->unread.size() - 1) : ""));
+    if (attempt < kBackupAttempts) continue;
+    if (saved->unread.empty())
+      return incomplete_backup("These were moved meanwhile", gaps->missed, "Run it again when fewer files are moved");
+    return incomplete_backup("These cannot be read", saved->unread,
+                             "`kinfs status` names lost files, and the files of other users need a backup by root");
   }
 }
 
-bool BackupRun::tell_cluster(const Result<Restic::Saved>& saved) {
+bool BackupRun::tell_cluster(Result<Restic::Saved> saved) {
+  const bool is_worthless = saved && is_on_same_disk_;
+  if (is_worthless) saved = tl::unexpected(same_disk_error());
   if (!may_record()) {
     if (saved) complain("note: `kinfs status` shows backups only when all hosts are upgraded");
     return true;
@@ -192,6 +221,7 @@ bool BackupRun::tell_cluster(const Result<Restic::Saved>& saved) {
     if (one.repository == record_.repository) record_ = one;
   }
   if (!saved && record_.good_ms == 0 && record_.daily_since_ms == 0) return true;  // perhaps a mistyped name
+  if (is_worthless) record_.good_ms = 0;  // the earlier backups lie on that disk too
   if (saved) {
     record_.good_ms = cluster::EventLoop::wall_ms();
     record_.files = saved->files;
@@ -211,17 +241,19 @@ void BackupRun::print_success(const Restic::Saved& saved) const {
   fmt::print("The backup has {} file{} ({}), of which {} had to be read; {} of new data went to {}.\n", saved.files,
              saved.files == 1 ? "" : "s", bytes_words(saved.bytes), saved.read_files, bytes_words(saved.added_bytes),
              printable(record_.repository));
-  struct stat there {
-  }, data{};
-  if (::stat(repository_.c_str(), &there) == 0 && ::stat(status_.disk.path.c_str(), &data) == 0 &&
-      there.st_dev == data.st_dev)
-    complain("note: the repository is on the same disk as this host's data, and would be lost with it");
+}
+
+Error BackupRun::same_disk_error() const {
+  return {Errc::kRefused, fmt::format("{} lies on the same disk as this host's data, and would be lost with it. Mount "
+                                      "another disk there, or name another place, such as sftp:USER@HOST:/PATH",
+                                      printable(repository_))};
 }
 
 int BackupRun::run() {
   if (options_.is_daily && !may_record())
     return give_up(
         {Errc::kRefused, "a daily backup needs all hosts upgraded; `kinfs status` names those that are not"});
+  if (options_.is_daily && is_on_same_disk_) return give_up(same_disk_error());
   const auto lock = files_.lock();
   if (!lock) return give_up(lock.error());
   auto records = read_backup_records(socket_, record_.host);
@@ -237,7 +269,8 @@ int BackupRun::run() {
   if (saved) print_success(*saved);
   const bool is_told = tell_cluster(saved);
   if (!saved) return give_up(saved.error());
-  return is_told && !lacks_timer_ ? kExitDone : kExitAttention;
+  if (is_on_same_disk_) complain("this backup does not count: " + same_disk_error().text);
+  return is_told && !lacks_timer_ && !is_on_same_disk_ ? kExitDone : kExitAttention;
 }
 
 int stop_daily_backup(const std::string& socket, const Status& status, const std::string& host) {
@@ -261,10 +294,26 @@ int stop_daily_backup(const std::string& socket, const Status& status, const std
   return kExitDone;
 }
 
+int confirm_backup_password(const std::string& socket) {
+  const BackupFiles files(socket);
+  if (!path_exists(files.password_file())) {
+    return give_up({Errc::kNotFound, fmt::format("there is no {}; run this on the host that makes the backup, and as "
+                                                 "the user who makes it",
+                                                 printable(files.password_file()))});
+  }
+  if (::isatty(STDIN_FILENO) != 0) std::cerr << "kinfs: Type or paste the password from your own copy: ";
+  std::array<char, kMostTypedBytes> copy{};
+  std::cin.getline(copy.data(), copy.size());
+  if (auto kept = files.confirm_password(copy.data()); !kept) return give_up(kept.error());
+  fmt::print("Your copy of the password is right. Keep it where it outlasts this host.\n");
+  return kExitDone;
+}
+
 }  // namespace
 
 int backup(const BackupOptions& options, const std::string& socket_option) {
   const auto socket = absolute_path(socket_path_of(socket_option));
+  if (options.confirms) return confirm_backup_password(socket);
   auto status = Session::open(socket).and_then([](Session session) { return session.status(); });
   if (!status) return give_up(status.error());
   if (options.stops) return stop_daily_backup(socket, *status, options.host.empty() ? status->node.name : options.host);

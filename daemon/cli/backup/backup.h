@@ -14,11 +14,12 @@ struct BackupOptions {
   bool is_daily = false;      // set the timer up too
   bool is_new = false;        // make the repository, although the cluster knows of backups in it
   bool is_scheduled = false;
+  bool confirms = false;  // instead, compare the password with the user's copy on standard input
   bool stops = false;  // end the daily backup instead
   std::string host;    // with `stops`; empty: this one
 };
 
-/// Returns the exit code: 0 only if each file of each shared directory is in the backup.
+/// Returns the exit code: 0 only if each file of each shared directory is in a backup on another disk.
 int backup(const BackupOptions& options, const std::string& socket_option);
 
 }  // namespace kinfs::daemon

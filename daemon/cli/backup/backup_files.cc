@@ -6,7 +6,7 @@
 #include <sys/stat.h>
 
 #include <cstring>
-#include <sstream>
+#include <filesystem>
 
 #include "daemon/cli/common/conflict_search.h"
 #include "daemon/cli/common/mounts.h"
@@ -18,11 +18,14 @@
 namespace kinfs::daemon {
 namespace {
 
-constexpr std::size_t kMostSettingBytes = 64 << 10, kPasswordBytes = 20;
+constexpr std::size_t kMostSettingBytes = 64 << 10;
 constexpr const char* kPasswordFileVariable = "RESTIC_PASSWORD_FILE";
 
-/// The path may not exist yet.
-bool lies_in_kinfs(const std::string& path) { return mount_above(absolute_path(path)).has_value(); }
+/// The path may not exist yet, or be a symbolic link.
+bool lies_in_kinfs(const std::string& path) {
+  std::error_code ignored;
+  return mount_above(absolute_path(path)) || mount_above(std::filesystem::canonical(path, ignored));
+}
 
 Result<void> check_is_secret(const std::string& file) {
   if (lies_in_kinfs(file)) {
@@ -64,27 +67,17 @@ Environment timers_environment() {
                                      : "/"}};
 }
 
-/// Takes lines of the form NAME=VALUE, also with `export` and quotes, so that a shell can read the same file.
-Result<void> add_variables(const std::string& file, Environment& out) {
-  if (auto good = check_is_secret(file); !good) return good;
+Result<Environment> with_variables_of(const std::string& file, Environment variables) {
+  if (auto good = check_is_secret(file); !good) return pass(std::move(good));
   auto text = read_whole_file(file, kMostSettingBytes);
-  if (!text) return text.error().code == Errc::kNotFound ? Result<void>() : pass(std::move(text));
-  std::istringstream lines(*text);
-  int number = 0;
-  for (std::string line; std::getline(lines, line);) {
-    ++number;
-    line.erase(line.find_last_not_of(" \t\r") + 1).erase(0, line.find_first_not_of(" \t"));
-    if (line.empty() || line.starts_with('#')) continue;
-    if (line.starts_with("export ")) line.erase(0, std::strlen("export "));
-    const auto equals = line.find('=');
-    if (equals == 0 || equals == std::string::npos || line.find_first_of(" \t") < equals)
-      return fail(Errc::kRefused, fmt::format("line {} of {} is not of the form NAME=VALUE", number, printable(file)));
-    auto value = line.substr(equals + 1);
-    if (value.size() > 1 && value.front() == value.back() && (value.front() == '"' || value.front() == '\''))
-      value = value.substr(1, value.size() - 2);
-    out[line.substr(0, equals)] = value;
-  }
-  return {};
+  if (!text && text.error().code != Errc::kNotFound) return pass(std::move(text));
+  return with_shell_variables(std::move(variables), text.value_or(""), file);
+}
+
+/// restic ignores white space around a password too.
+std::string without_outer_space(std::string text) {
+  constexpr const char* kSpace = " \t\r\n";
+  return text.erase(text.find_last_not_of(kSpace) + 1).erase(0, text.find_first_not_of(kSpace));
 }
 
 }  // namespace
@@ -109,13 +102,10 @@ std::string shown_repository(const std::string& repository) {
   return at != std::string::npos && colon < at ? repository.substr(0, colon) + repository.substr(at) : repository;
 }
 
-BackupFiles::BackupFiles(const std::string& socket) {
-  // The socket of another host, as in a lab, may lie in a folder that no boot keeps.
-  const bool is_usual = socket == absolute_path(usual_socket());
-  const auto name = is_usual ? "backup" : "backup-" + to_hex(bytes_view(short_sha256(socket))).substr(0, 8);
-  const bool is_of_system = is_usual && ::geteuid() == 0;
-  stem_ = (is_of_system ? system_config_folder() : user_config_folder()) + "/" + name;
-  mounts_folder_ = is_of_system ? of_instance("/run/kinfs-backup", "@") : user_state_folder() + "/" + name;
+BackupFiles::BackupFiles(const std::string& socket) : stem_(backup_stem(socket)) {
+  const bool is_of_system = ::geteuid() == 0 && socket == absolute_path(usual_socket());
+  mounts_folder_ =
+      is_of_system ? of_instance("/run/kinfs-backup", "@") : user_state_folder() + stem_.substr(stem_.rfind('/'));
 }
 
 Result<Descriptor> BackupFiles::lock() const {
@@ -143,20 +133,21 @@ Result<void> BackupFiles::set_daily(const std::optional<Daily>& daily) const {
 }
 
 bool BackupFiles::knows_repository(const std::string& repository) const {
-  return read_whole_file(stem_ + ".known", kMostSettingBytes).value_or("").find(line_for(repository)) !=
+  return read_whole_file(stem_ + kKnownEnding, kMostSettingBytes).value_or("").find(line_for(repository)) !=
          std::string::npos;
 }
 
 Result<void> BackupFiles::note_repository(const std::string& repository) const {
   if (knows_repository(repository)) return {};
-  auto lines = line_for(repository) + read_whole_file(stem_ + ".known", kMostSettingBytes).value_or("");
+  auto lines = line_for(repository) + read_whole_file(stem_ + kKnownEnding, kMostSettingBytes).value_or("");
   lines.resize(std::min(lines.size(), kMostSettingBytes));
-  return write_private(stem_ + ".known", lines);
+  return write_private(stem_ + kKnownEnding, lines);
 }
 
 Result<Environment> BackupFiles::environment(const std::string& given_file, bool is_unattended) const {
-  auto out = is_unattended ? timers_environment() : own_environment();
-  if (auto added = add_variables(variables_file(), out); !added) return pass(std::move(added));
+  auto variables = with_variables_of(variables_file(), is_unattended ? timers_environment() : own_environment());
+  if (!variables) return variables;
+  auto out = std::move(*variables);
   out.erase("RESTIC_REPOSITORY_FILE");
   const auto names_password = [](const auto& variable) { return variable.first.starts_with("RESTIC_PASSWORD"); };
   if (!given_file.empty() || std::ranges::none_of(out, names_password)) {
@@ -172,13 +163,27 @@ Result<Environment> BackupFiles::environment(const std::string& given_file, bool
 }
 
 Result<void> BackupFiles::make_password() const {
-  Bytes random(kPasswordBytes, '\0');
+  Bytes random(kMadeUpPasswordDigits / 2, '\0');
   if (::getentropy(random.data(), random.size()) != 0) return fail(Errc::kIo, "the system gives no random bytes");
   const char* chosen = std::getenv("RESTIC_PASSWORD");
-  const auto password = chosen != nullptr && *chosen != '\0' ? chosen : to_hex(random);
-  return make_folders(folder_above(stem_), 0700).and_then([&] {
-    return create_whole_file(password_file(), password + "\n", 0600);
-  });
+  const bool is_chosen = chosen != nullptr && *chosen != '\0';
+  // After a crash, the new password must pass neither for one that is confirmed, nor for one that the user has given.
+  if (::unlink((stem_ + kKeptEnding).c_str()) != 0 && errno != ENOENT) return failure_at("remove", stem_ + kKeptEnding);
+  return (is_unused() ? write_private(stem_ + kKnownEnding, "") : Result<void>())
+      .and_then([&] { return create_whole_file(password_file(), (is_chosen ? chosen : to_hex(random)) + "\n", 0600); })
+      .and_then([&] { return is_chosen ? note_password_kept() : Result<void>(); });
+}
+
+bool BackupFiles::is_unused() const { return !path_exists(stem_ + kKnownEnding); }
+
+Result<void> BackupFiles::note_password_kept() const { return write_private(stem_ + kKeptEnding, ""); }
+
+Result<void> BackupFiles::confirm_password(const std::string& copy) const {
+  auto password = read_whole_file(password_file(), kMostSettingBytes);
+  if (!password) return pass(std::move(password));
+  if (without_outer_space(copy) == without_outer_space(*password)) return note_password_kept();
+  return fail(Errc::kRefused, fmt::format("that is not the password in {}; correct your copy, and try again",
+                                          printable(password_file())));
 }
 
 }  // namespace kinfs::daemon

@@ -7,6 +7,7 @@
 #include <string>
 
 #include "daemon/cli/backup/restic.h"
+#include "daemon/cli/common/backup_password.h"
 #include "storage/base/descriptor.h"
 
 namespace kinfs::daemon {
@@ -22,7 +23,8 @@ class BackupFiles {
   /// `socket` is an absolute path.
   explicit BackupFiles(const std::string& socket);
 
-  std::string password_file() const { return stem_ + ".password"; }
+  const std::string& stem() const { return stem_; }
+  std::string password_file() const { return stem_ + kPasswordEnding; }
   std::string variables_file() const { return stem_ + ".env"; }
   /// Returns the folder below which volumes without a mount are mounted during a backup.
   const std::string& mounts_folder() const { return mounts_folder_; }
@@ -46,6 +48,12 @@ class BackupFiles {
   Result<Environment> environment(const std::string& given_file, bool is_unattended) const;
   /// Writes password_file(): the value of RESTIC_PASSWORD in this process, or else a random one.
   Result<void> make_password() const;
+  /// Whether kinfs has never made a password or opened a repository with these files.
+  bool is_unused() const;
+  /// Notes that the user has the password of password_file().
+  Result<void> note_password_kept() const;
+  /// Does that if `copy` is this password. Fails with kRefused if it is not.
+  Result<void> confirm_password(const std::string& copy) const;
 
  private:
   std::string stem_, mounts_folder_;

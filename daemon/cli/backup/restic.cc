@@ -29,7 +29,7 @@ Result<Restic::Ended> Restic::run(std::vector<std::string> words, const std::fun
   Ended out;
   const auto take_line = [&](const std::string& line) {
     const auto json = Json::parse(line, nullptr, /*allow_exceptions=*/false);
-    const auto type = json.is_object() ? json.value("message_type", "") : "";
+    const auto type = json.is_object() ? json.value("message_type", json.value("struct_type", "")) : "";
     if (take && !type.empty() && type != "exit_error") return take(json);
     if (line.empty()) return;
     out.words += (out.words.empty() ? "" : "\n") + printable(type.empty() ? line : json.value("message", line));
@@ -56,8 +56,9 @@ Result<Restic::Ended> Restic::run(std::vector<std::string> words, const std::fun
   return out;
 }
 
-Result<void> Restic::run_to_success(std::vector<std::string> words) const {
-  auto ended = run(std::move(words));
+Result<void> Restic::run_to_success(std::vector<std::string> words,
+                                    const std::function<void(const Json&)>& take) const {
+  auto ended = run(std::move(words), take);
   if (!ended) return pass(std::move(ended));
   if (ended->code == 0) return {};
   // Only later versions of restic have exit codes for these two.
@@ -72,6 +73,12 @@ Result<void> Restic::open() const { return run_to_success({"cat", "config", "--n
 
 Result<void> Restic::create() const { return run_to_success({"init"}); }
 
+Result<void> Restic::list(const std::string& snapshot, const std::function<void(const std::string&)>& visit) const {
+  return run_to_success({"ls", "--json", "--no-lock", snapshot}, [&visit](const Json& line) {
+    if (line.contains("path")) visit(line.value("path", ""));
+  });
+}
+
 Result<void> Restic::mark_good(const std::string& snapshot) const {
   (void)run({"unlock"});  // only the locks of programs that have died
   auto ended = run({"tag", "--set", "kinfs", snapshot});
@@ -85,6 +92,8 @@ Result<void> Restic::mark_good(const std::string& snapshot) const {
 }
 
 Result<Restic::Saved> Restic::save(const std::string& host, const std::vector<std::string>& folders) const {
+  // If this fails, the backup says what is wrong.
+  if (auto unlocked = run({"unlock"}); !unlocked) return pass(std::move(unlocked));
   std::vector<std::string> words{"backup", "--json", "--one-file-system", "--tag=incomplete", "--host=" + host, "--"};
   words.insert(words.end(), folders.begin(), folders.end());
   Saved out;

@@ -5,15 +5,13 @@
 
 #include <cstdint>
 #include <functional>
-#include <map>
 #include <string>
 #include <vector>
 
+#include "daemon/cli/backup/shell_variables.h"
 #include "daemon/cli/common/session.h"
 
 namespace kinfs::daemon {
-
-using Environment = std::map<std::string, std::string>;
 
 class Restic {
  public:
@@ -28,13 +26,16 @@ class Restic {
   struct Saved {
     std::string snapshot;
     std::uint64_t files = 0, bytes = 0, read_files = 0, added_bytes = 0;
-    /// The paths that restic could not read. It has made the snapshot without them.
+    /// The paths that restic could not read. The snapshot lacks them, and may lack more: see Inventory.
     std::vector<std::string> unread;
   };
   /// Saves `folders`, without other file systems below them, and shows the progress. The snapshot gets the tag
-  /// "incomplete".
+  /// "incomplete". First removes the locks of programs that have died.
   Result<Saved> save(const std::string& host, const std::vector<std::string>& folders) const;
-  /// Replaces that tag by "kinfs", which a restore asks for. Fails while another program uses the repository.
+  /// Visits the path of each file and folder in `snapshot`. Each byte that is not UTF-8 comes as U+FFFD.
+  Result<void> list(const std::string& snapshot, const std::function<void(const std::string&)>& visit) const;
+  /// Replaces the tag of save() by "kinfs", which a restore asks for. Fails while another program uses the
+  /// repository.
   Result<void> mark_good(const std::string& snapshot) const;
 
  private:
@@ -45,7 +46,7 @@ class Restic {
   Restic(std::string program, Environment environment, bool is_unattended)
       : program_(std::move(program)), environment_(std::move(environment)), is_unattended_(is_unattended) {}
   Result<Ended> run(std::vector<std::string> words, const std::function<void(const Json&)>& take = {}) const;
-  Result<void> run_to_success(std::vector<std::string> words) const;
+  Result<void> run_to_success(std::vector<std::string> words, const std::function<void(const Json&)>& take = {}) const;
 
   std::string program_;
   Environment environment_;

@@ -5,6 +5,7 @@
 #include <vector>
 
 #include "daemon/base/status_json.h"
+#include "daemon/cli/common/backup_password.h"
 #include "daemon/cli/common/conflict_search.h"
 #include "daemon/cli/common/history_notices.h"
 #include "daemon/cli/common/host_status.h"
@@ -35,6 +36,7 @@ Result<Status> whole_status(const StatusOptions& options, const StatusOfFiles& a
       session->mount().empty() ? socket_path_of(options.socket) : socket_of_mount(session->mount(), options.socket);
   add_mount_status(*s, socket);
   add_pin_status(*s);
+  add_backup_password_status(*s, socket);
   add_history_notices(*s);
   add_pattern_notices(*s, socket);
   add_files(*s, *session, socket);
