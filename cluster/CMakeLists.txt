@@ -46,7 +46,7 @@ add_library(kinfs_cluster STATIC
             net/call_table.cc net/eager_wait.cc net/elsewhere.cc net/socket_client.cc net/socket_client_io.cc
             net/awake_clock.cc net/pause_watch.cc
             net/lane.cc net/lane_cipher.cc net/lanes.cc net/dialler.cc net/interfaces.cc
-            net/shared_port.cc)
+            net/shared_port.cc net/disk_question.cc)
 target_link_libraries(kinfs_cluster PUBLIC kinfs_codec PRIVATE zmq crypto spdlog::spdlog fmt::fmt Threads::Threads
                       nlohmann_json::nlohmann_json)
 

@@ -53,10 +53,22 @@ Call* CallTable::leave(std::uint64_t id, const Bytes& row) {
 std::vector<std::shared_ptr<Call>> CallTable::late(std::int64_t now_ms) const {
   std::vector<std::shared_ptr<Call>> out;
   for (const auto& [id, call] : calls_) {
-    if (call->deadline_ms > now_ms) break;
-    out.push_back(call);
+    if (call->deadline_ms <= now_ms) out.push_back(call);
   }
   return out;
+}
+
+void CallTable::leave_out(std::int64_t from_ms, std::int64_t to_ms) {
+  for (const auto& [id, call] : calls_) {
+    if (!call->waits_for_disk) continue;
+    call->deadline_ms += to_ms - std::max(from_ms, call->began_ms);
+    call->was_stalled = true;
+  }
+}
+
+bool CallTable::has_older(std::int64_t began_ms, std::uint64_t except_id) const {
+  const auto oldest = std::ranges::find_if(calls_, [&](const auto& one) { return one.first != except_id; });
+  return oldest != calls_.end() && oldest->second->began_ms <= began_ms;
 }
 
 }  // namespace kinfs::cluster

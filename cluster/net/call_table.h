@@ -24,6 +24,7 @@ struct Call {
   std::uint64_t id = 0;
   SharedBytes header;
   SharedBytes payload;
+  std::int64_t began_ms = 0;
   std::int64_t deadline_ms = 0;
   std::vector<Bytes> rows;    // of a put
   std::size_t rows_busy = 0;  // rows in which an earlier put is first; the call waits until it is 0
@@ -33,6 +34,8 @@ struct Call {
   bool at_home = false;       // only the own daemon can answer it
   bool is_command = false;    // about the daemon itself, so its caller hears of kBusy at once
   bool again = false;         // refused for now, and waits to be sent again
+  bool waits_for_disk = false;
+  bool was_stalled = false;  // its deadline has moved since it was last sent
   Promise<Answer> promise;
 };
 
@@ -44,7 +47,7 @@ std::size_t answer_bytes(const Request& request);
 
 class CallTable {
  public:
-  /// Adds a call, with a greater id and a later deadline than all before. Returns whether to send it now.
+  /// Adds a call, with a greater id than all before. Returns whether to send it now.
   bool add(std::shared_ptr<Call> call);
   /// Removes and returns the call; null when it is gone. Calls `send` for each call that may be sent now because of
   /// that.
@@ -70,6 +73,10 @@ class CallTable {
     }
   }
   std::vector<std::shared_ptr<Call>> late(std::int64_t now_ms) const;
+  /// Leaves this time out of the deadlines of the calls that wait for the disk.
+  void leave_out(std::int64_t from_ms, std::int64_t to_ms);
+  /// Whether a call other than `except_id` began at that time or before.
+  bool has_older(std::int64_t began_ms, std::uint64_t except_id) const;
   bool empty() const { return calls_.empty(); }
   std::size_t size() const { return calls_.size(); }
   std::uint64_t first_id() const { return calls_.begin()->first; }

@@ -174,6 +174,8 @@ Promise<Answer> SocketClient::Impl::call(Request request) {
   if (std::holds_alternative<ChangesRequest>(request)) follow_id_ = call->id;
   const auto [now_ms, slept_ms] = awake_time();
   if (!call->at_home) used_ms_ = now_ms + slept_ms;
+  call->waits_for_disk = options_.waits_for_disk && options_.waits_for_disk(request);
+  call->began_ms = now_ms;
   call->deadline_ms = now_ms + options_.timeout_ms;
   call->promise = promise;
   auto encoded = encode(ClientFrame{call->id, options_.timeout_ms, clock_.last(), std::move(request), kLatestLevel});
@@ -210,7 +212,7 @@ void SocketClient::Impl::count(const Request& request) {
 }
 
 void SocketClient::Impl::send(Call& call) {
-  call.again = false;
+  call.again = call.was_stalled = false;
   if (!writer_) {
     // attach() sends it, or the I/O thread, which may have to look for another daemon now.
     if (away_ && !call.at_home) {
@@ -274,12 +276,20 @@ void SocketClient::Impl::send_those_in_turn(std::size_t most) {
   }
 }
 
-/// A request that the daemon refused for now was not done: it is sent again while there is time.
+/// Another host's daemon may also lack something that the own one has on its disk.
+bool SocketClient::Impl::failed_by_stall(const Call& call, const Error& error) const {
+  if (error.code == Errc::kTimeout) return call.was_stalled;
+  return error.code == Errc::kUnavailable && call.waits_for_disk && !call.asked.empty() && disk_.stalls();
+}
+
+/// A request that the daemon refused for now, or that failed by a stalled disk, is sent again while there is time.
 bool SocketClient::Impl::ask_again(Call& call, const Answer& answer) {
   const auto* error = std::get_if<Error>(&answer);
-  if (error == nullptr || error->code != Errc::kBusy || call.is_command) return false;
+  if (error == nullptr) return false;
+  const bool is_refused = error->code == Errc::kBusy && !call.is_command;
+  if (!is_refused && !failed_by_stall(call, *error)) return false;
   if (awake_ms() + 2 * kLookMs >= call.deadline_ms) return false;
-  --call.sent;
+  if (is_refused) --call.sent;  // it was not done
   call.again = true;
   again_.insert(call.id);
   return true;
@@ -298,12 +308,20 @@ void SocketClient::Impl::arm() {
   timer_armed_ = true;
 }
 
+void SocketClient::Impl::look_at_disk() {
+  const auto now_ms = awake_ms();
+  const auto last_ms = std::exchange(looked_at_disk_ms_, now_ms);
+  disk_.look(now_ms, calls_.has_older(now_ms - kLookMs, follow_id_));
+  if (disk_.stalls()) calls_.leave_out(last_ms, now_ms);
+}
+
 void SocketClient::Impl::expire() {
   std::uint64_t count = 0;
   [[maybe_unused]] const auto n = ::read(timer_fd_, &count, sizeof count);
   timer_armed_ = false;
+  look_at_disk();
   const auto late = calls_.late(awake_ms());
-  if (!late.empty() && writer_ && !writer_->empty()) {
+  if (!late.empty() && writer_ && !writer_->empty() && !disk_.stalls()) {
     // The daemon has not taken anything for a while: what is queued for it must not pile up here.
     writer_.reset();
     ::shutdown(fd_, SHUT_RDWR);
@@ -314,7 +332,9 @@ void SocketClient::Impl::expire() {
                                                       options_.socket_path, options_.timeout_ms)});
       continue;
     }
-    const auto* own = fd_ >= 0 ? "kinfsd" : "kinfsd, which cannot be reached now";
+    const auto* own = disk_.stalls() ? "kinfsd, which waits for its disk"
+                      : fd_ >= 0     ? "kinfsd"
+                                     : "kinfsd, which cannot be reached now";
     const auto why = call->rows_busy > 0 ? "an earlier put of the same row has not ended"
                      : call->sent > 0    ? fmt::format("no answer came from {}; whether it was done is not known",
                                                     call->asked.empty() ? own : call->asked)

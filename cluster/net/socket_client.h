@@ -13,6 +13,9 @@
 // Deadlines leave out the time in which this process stood still (awake_clock.h). A daemon cannot know of that, and
 // drops requests that have waited for so long. So after a standstill they are sent again, over a new connection.
 //
+// The deadline of a call may also leave out the time in which the own daemon waits for its disk (disk_question.h). If
+// an attempt runs out of time meanwhile, the request is sent again, with the same events.
+//
 // Requests about a daemon itself (admin) wait for the own one. A request that a daemon refuses with kBusy is sent again
 // a little later, until its deadline. Only one put of a row is under way at a time (EventId); later ones wait here.
 #pragma once
@@ -38,6 +41,8 @@ struct SocketClientOptions {
   /// Called when requests begin to go to another host's daemon, and when they come back. Runs on the I/O thread,
   /// outside of the strand. May be empty.
   std::function<void(const std::string& words)> notice;
+  /// Says whether a request waits for as long as the own daemon's disk stands still. Empty: none does.
+  std::function<bool(const Request&)> waits_for_disk;
 };
 
 class SocketClient : public RequestClient {

@@ -21,6 +21,7 @@
 #include <vector>
 
 #include "cluster/net/call_table.h"
+#include "cluster/net/disk_question.h"
 #include "cluster/net/elsewhere.h"
 #include "cluster/net/frame_stream.h"
 #include "cluster/net/socket_client.h"
@@ -65,6 +66,8 @@ struct SocketClient::Impl {
   void finish(std::uint64_t id, Answer answer);
   void send_in_turn(Call& call);
   bool ask_again(Call& call, const Answer& answer);
+  bool failed_by_stall(const Call& call, const Error& error) const;
+  void look_at_disk();
   void send_those_in_turn(std::size_t most);
   void expire();
   void arm();
@@ -112,6 +115,8 @@ struct SocketClient::Impl {
   std::uint64_t follow_id_ = 0;           // of the last ChangesRequest, which waits at the daemon while nothing happens
   std::int64_t slept_ms_ = 0;             // AwakeTime::slept_ms, when the open calls were last known to be good
   std::atomic<std::int64_t> used_ms_{0};  // EventLoop::mono_ms() of the last call that another daemon can answer
+  DiskQuestion disk_{options_.socket_path};
+  std::int64_t looked_at_disk_ms_ = 0;
   bool away_ = false;
   std::vector<Elsewhere::Item> outbox_;
   bool woken_ = false;

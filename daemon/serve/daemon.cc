@@ -38,6 +38,7 @@
 #include "daemon/join/key_file.h"
 #include "daemon/join/reception.h"
 #include "daemon/serve/admin.h"
+#include "daemon/serve/disk_watch.h"
 #include "daemon/serve/feed_server.h"
 #include "daemon/serve/first_members.h"
 #include "daemon/serve/host_log.h"
@@ -121,6 +122,7 @@ struct Daemon::Impl {
   EventLoop loop;
   cluster::PauseWatch pauses;
   std::unique_ptr<Store> store;
+  std::optional<DiskWatch> disk_watch;
   std::optional<RunFile> run_file;
   std::optional<Line> line;
   std::unique_ptr<cluster::ZmqTransport> transport;
@@ -325,6 +327,8 @@ Result<void> Daemon::Impl::serve(const cluster::KeyPair& keys) {
   auto listening = cluster::UnixServer::open(loop, config.socket, by(Caller::kUser), hlc, limits);
   if (!listening) return pass(std::move(listening));
   server = std::move(*listening);
+  disk_watch.emplace(loop, config.socket,
+                     [this] { return platform->sync_stalls() || (local && local->sync_stalls()); });
   host->add<FeedServer>(loop, host->feed(), config.socket);
   host->add<SealKeeper>(*node, std::bind_front(&Impl::set_sealed, this),
                         [this](std::uint64_t connection) { return stopping_since || server->user_of(connection); });

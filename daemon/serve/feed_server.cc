@@ -3,7 +3,6 @@
 #include <spdlog/spdlog.h>
 #include <sys/epoll.h>
 #include <sys/socket.h>
-#include <sys/stat.h>
 
 #include <array>
 #include <cerrno>
@@ -17,23 +16,11 @@ namespace {
 
 constexpr std::size_t kMostFeedMounts = 64;
 
-Result<Descriptor> listen_for_mounts(const std::string& path) {
-  const auto address = cluster::unix_address(path);
-  if (!address) return tl::unexpected(address.error());
-  if (struct stat old{}; ::lstat(path.c_str(), &old) == 0 && S_ISSOCK(old.st_mode)) ::unlink(path.c_str());
-  Descriptor out(::socket(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC | SOCK_NONBLOCK, 0));
-  if (!out || ::bind(out.get(), reinterpret_cast<const sockaddr*>(&*address), sizeof *address) != 0 ||
-      ::chmod(path.c_str(), 0660) != 0 || ::listen(out.get(), kMostFeedMounts) != 0) {
-    return fail(Errc::kIo, std::strerror(errno));
-  }
-  return out;
-}
-
 }  // namespace
 
 FeedServer::FeedServer(cluster::EventLoop& loop, NameFeed& feed, const std::string& socket)
     : loop_(loop), feed_(feed), path_(socket + fs::kFeedEnding) {
-  auto listener = listen_for_mounts(path_);
+  auto listener = cluster::listen_beside(path_, SOCK_SEQPACKET);
   const auto added = listener ? loop_.add(listener->get(), EPOLLIN, [this](std::uint32_t) { accept(); })
                               : Result<void>(tl::unexpected(listener.error()));
   if (!added) {

@@ -39,6 +39,7 @@ class LocalNode {
   /// own: it shares those of the daemon's main node.
   void tick();
   bool is_busy() const;
+  bool sync_stalls() const { return platform_ && platform_->sync_stalls(); }
   void set_sealed(bool is_sealed) { host_->node().set_sealed(is_sealed); }
   Status status() const { return host_->status(); }
   /// See Node::rested_ms, Store::release_memory and Store::tend.

@@ -28,6 +28,12 @@ SyncThread::~SyncThread() {
 
 void SyncThread::ask(std::uint64_t token) { asked_.push_back(token); }
 
+bool SyncThread::stalls() const {
+  constexpr std::int64_t kUsualSyncMs = 1000;
+  const std::int64_t began_ms = began_ms_;
+  return began_ms != 0 && cluster::EventLoop::mono_ms() - began_ms > kUsualSyncMs;
+}
+
 /// Hands all tokens of this round to the thread at once. Otherwise saves that belong together, such as a block and
 /// its node, would each wait for their own sync.
 bool SyncThread::hand_over() {
@@ -48,7 +54,9 @@ void SyncThread::run() {
     if (stop_) return;
     auto tokens = std::exchange(waiting_, {});
     lock.unlock();
+    began_ms_ = cluster::EventLoop::mono_ms();
     auto outcome = store_.sync();
+    began_ms_ = 0;
     loop_.post([this, tokens = std::move(tokens), outcome = std::move(outcome)]() mutable {
       done_(std::move(tokens), std::move(outcome));
     });

@@ -3,6 +3,7 @@
 // Threading: everything runs on the loop's thread, but Store::sync() and Platform::Work on threads of this object.
 #pragma once
 
+#include <atomic>
 #include <condition_variable>
 #include <cstdint>
 #include <functional>
@@ -32,6 +33,8 @@ class SyncThread {
   ~SyncThread();
   /// On the loop's thread.
   void ask(std::uint64_t token);
+  /// Whether a sync has been under way for more than a second.
+  bool stalls() const;
 
  private:
   void run();
@@ -47,6 +50,7 @@ class SyncThread {
   std::condition_variable wake_;
   std::vector<std::uint64_t> waiting_;
   bool stop_ = false;
+  std::atomic<std::int64_t> began_ms_{0};  // EventLoop::mono_ms() of the sync under way; 0: none is
   std::thread thread_;
 };
 
@@ -71,6 +75,7 @@ class LoopPlatform : public Platform {
   void fail(const Error& error) override { ends_.fail(error); }
   void post(std::function<void()> next) override { loop_.post(std::move(next)); }
   void compute(Work work, std::function<void(Result<Bytes>)> done) override;
+  bool sync_stalls() const { return sync_.stalls(); }
 
  private:
   cluster::EventLoop& loop_;

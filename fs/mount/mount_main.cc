@@ -337,6 +337,11 @@ std::optional<Refusal> begin(const Options& options, Mount& mount, const Shift& 
     spdlog::log(words.find("no other host") == std::string::npos ? spdlog::level::info : spdlog::level::warn, "{}",
                 words);
   };
+  // Programs wait, also for the history. Commands such as `kinfs status` report the stall instead.
+  how.waits_for_disk = [](const cluster::Request& request) {
+    const auto* admin = std::get_if<cluster::AdminRequest>(&request);
+    return admin == nullptr || admin->command == kPastCommand;
+  };
   auto client = cluster::SocketClient::connect(how, mount.strand);
   if (!client) {
     const auto code = client.error().code;
