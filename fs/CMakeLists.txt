@@ -41,7 +41,7 @@ target_link_libraries(kinfs_control PUBLIC kinfs_restore)
 pkg_check_modules(FUSE3 REQUIRED IMPORTED_TARGET fuse3)
 add_library(kinfs_fuse STATIC mount/connection.cc mount/fuse_ops.cc mount/fuse_server.cc mount/raw_requests.cc
             mount/xattr_ops.cc mount/lock_ops.cc mount/notice_thread.cc mount/past_ops.cc mount/caller_rights.cc
-            mount/control_ops.cc)
+            mount/control_ops.cc mount/waiting_calls.cc)
 target_link_libraries(kinfs_fuse PUBLIC kinfs_control PRIVATE PkgConfig::FUSE3 spdlog::spdlog fmt::fmt Threads::Threads)
 
 add_executable(mount.kinfs mount/guardian.cc mount/mount_main.cc mount/crash.cc mount/mount_helper.cc

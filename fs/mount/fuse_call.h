@@ -6,8 +6,6 @@
 #include <fuse_lowlevel.h>
 
 #include <array>
-#include <atomic>
-#include <bit>
 #include <cerrno>
 #include <optional>
 #include <unordered_map>
@@ -15,6 +13,7 @@
 #include "fs/mount/fuse_ops.h"
 #include "fs/mount/lock_ops.h"
 #include "fs/mount/notice_thread.h"
+#include "fs/mount/waiting_calls.h"
 
 namespace kinfs::fs {
 
@@ -73,6 +72,7 @@ struct FuseServer::Impl final : KernelCache {
   std::function<void()> ready;
   int connection = -1;  // no request is read from this one, so that it may outlive the process
   fuse_buf request{};
+  std::mutex serving;          // held while libfuse has a request; taken before the strand
   bool clears_set_id = false;  // of that request
   bool mounted = false;
   bool resumed = false;
@@ -86,14 +86,8 @@ struct FuseServer::Impl final : KernelCache {
   // Inside the strand.
   std::array<std::uint64_t, kKinds> counts{};
   std::size_t least_inodes = 0;  // since the kernel was last asked to forget some
-  struct Interruptible {
-    fuse_req_t req;
-    bool interrupted = false;  // by any signal
-    bool registered = false;   // libfuse has ended the registration, and no longer holds the request for it
-  };
-  std::unordered_map<std::uint64_t, Interruptible> interruptible;  // requests that may end early
-  std::unordered_map<std::uint64_t, std::uint64_t> mappable;       // handle -> node, if a shared map may write to it
-  std::atomic<std::uint64_t> next_ticket{1};
+  std::optional<WaitingCalls> waiting;
+  std::unordered_map<std::uint64_t, std::uint64_t> mappable;  // handle -> node, if a shared map may write to it
 
   // A name waits for the lock of its directory, which a program holds while it creates a name there. Pages must not
   // wait behind that.
@@ -125,13 +119,15 @@ inline void drop_stale_names(Server& server) {
   for (auto& name : server.filesystem.take_stale_names()) server.drop_name(std::move(name));
 }
 
-/// Starts `call` inside the strand, and passes its result to `reply`.
+/// Starts `call` inside the strand, and passes its result to `reply`. The kernel refuses that reply if the program was
+/// killed meanwhile (waiting_calls.h).
 template <class Call, class Reply>
 void run(fuse_req_t req, Kind kind, About about, Call call, Reply reply) {
   auto& server = server_of(req);
   const std::lock_guard lock(server.strand);
   ++server.counts[kind];
-  spawn(call(server.filesystem), [&server, req, about, reply](auto&& result) {
+  const auto number = server.waiting->begin();
+  spawn(call(server.filesystem), [&server, req, about, reply, number](auto&& result) {
     drop_stale_names(server);
     if (result) {
       reply(server, req, std::move(*result));
@@ -139,42 +135,7 @@ void run(fuse_req_t req, Kind kind, About about, Call call, Reply reply) {
       server.drop_pages(server.filesystem.take_stale());  // they may have the bytes of a failed write
       fuse_reply_err(req, errno_of(result.error().code, about));
     }
-  });
-}
-
-/// Notes that a signal has come. The kernel reports only the first one, and a program that handles it may get
-/// another one later that kills it. The request is not answered here: libfuse may call this while it registers the
-/// request, and then still holds it.
-inline void on_interrupt(fuse_req_t req, void* ticket) {
-  auto& server = server_of(req);
-  const std::lock_guard lock(server.strand);
-  const auto it = server.interruptible.find(reinterpret_cast<std::uint64_t>(ticket));
-  if (it != server.interruptible.end()) it->second.interrupted = true;
-}
-
-/// Does the same as run(), for calls that leave nothing behind when no program waits for them any more: a program
-/// that is being killed gets EINTR, and the call continues by itself. The interrupt is registered before the strand
-/// is taken, because libfuse holds a lock of the request while it calls on_interrupt.
-template <class Call, class Reply>
-void run_interruptible(fuse_req_t req, Kind kind, About about, Call call, Reply reply) {
-  auto& server = server_of(req);
-  const auto ticket = server.next_ticket++;
-  {
-    const std::lock_guard lock(server.strand);
-    server.interruptible.emplace(ticket, Server::Interruptible{req});
-  }
-  fuse_req_interrupt_func(req, on_interrupt, std::bit_cast<void*>(ticket));
-  const std::lock_guard lock(server.strand);
-  server.interruptible.at(ticket).registered = true;
-  ++server.counts[kind];
-  spawn(call(server.filesystem), [&server, req, about, reply, ticket](auto&& result) {
-    drop_stale_names(server);
-    if (server.interruptible.erase(ticket) == 0) return;  // answered
-    if (result) {
-      reply(server, req, std::move(*result));
-    } else {
-      fuse_reply_err(req, errno_of(result.error().code, about));
-    }
+    server.waiting->end(number);
   });
 }
 

@@ -129,7 +129,7 @@ void op_forget_multi(fuse_req_t req, std::size_t count, fuse_forget_data* forget
 }
 
 void op_getattr(fuse_req_t req, fuse_ino_t node, fuse_file_info*) {
-  run_interruptible(
+  run(
       req, kGetattr, About::kNode, [&](Filesystem& fs) { return fs.getattr(node, caller_of(req).thread); }, kReplyAttr);
 }
 
@@ -161,7 +161,7 @@ void op_setattr(fuse_req_t req, fuse_ino_t node, struct stat* st, int set, fuse_
 }
 
 void op_readlink(fuse_req_t req, fuse_ino_t node) {
-  run_interruptible(req, kReadlink, About::kNode, [&](Filesystem& fs) { return fs.readlink(node); },
+  run(req, kReadlink, About::kNode, [&](Filesystem& fs) { return fs.readlink(node); },
                     [](Server&, fuse_req_t r, std::string target) { fuse_reply_readlink(r, target.c_str()); });
 }
 
@@ -276,7 +276,7 @@ void op_create(fuse_req_t req, fuse_ino_t parent, const char* name, mode_t mode,
 }
 
 void op_read(fuse_req_t req, fuse_ino_t, std::size_t size, off_t offset, fuse_file_info* fi) {
-  run_interruptible(req, kRead, About::kNode,
+  run(req, kRead, About::kNode,
                     [&](Filesystem& fs) { return fs.read(fi->fh, static_cast<std::uint64_t>(offset), size); },
                     [](Server&, fuse_req_t r, Bytes bytes) { fuse_reply_buf(r, bytes.data(), bytes.size()); });
 }
@@ -303,7 +303,7 @@ void op_fallocate(fuse_req_t req, fuse_ino_t, int mode, off_t offset, off_t leng
 }
 
 void op_lseek(fuse_req_t req, fuse_ino_t, off_t offset, int whence, fuse_file_info* fi) {
-  run_interruptible(
+  run(
       req, kLseek, About::kNode,
       [&](Filesystem& fs) { return fs.seek(fi->fh, static_cast<std::uint64_t>(offset), whence == SEEK_DATA); },
       [](Server&, fuse_req_t r, std::optional<std::uint64_t> at) {
@@ -312,7 +312,7 @@ void op_lseek(fuse_req_t req, fuse_ino_t, off_t offset, int whence, fuse_file_in
 }
 
 void op_flush(fuse_req_t req, fuse_ino_t node, fuse_file_info* fi) {
-  run_interruptible(
+  run(
       req, kFlush, About::kChange,
       [&](Filesystem& fs) {
         return server_of(req).locks->close(fs.flush(fi->fh, caller_of(req).thread), node, fi->lock_owner);
@@ -321,7 +321,7 @@ void op_flush(fuse_req_t req, fuse_ino_t node, fuse_file_info* fi) {
 }
 
 void op_fsync(fuse_req_t req, fuse_ino_t, int, fuse_file_info* fi) {
-  run_interruptible(req, kFsync, About::kChange, [&](Filesystem& fs) { return fs.fsync(fi->fh); }, kReplyDone);
+  run(req, kFsync, About::kChange, [&](Filesystem& fs) { return fs.fsync(fi->fh); }, kReplyDone);
 }
 
 void op_release(fuse_req_t req, fuse_ino_t node, fuse_file_info* fi) {
@@ -355,7 +355,7 @@ void op_opendir(fuse_req_t req, fuse_ino_t node, fuse_file_info* fi) {
     auto out = info;
     reply_opendir(server, r, node, &out);
   };
-  run_interruptible(
+  run(
       req, kOpendir, About::kNode, [&](Filesystem& fs) { return fs.check_path(node, caller_of(req)); }, reply);
 }
 
@@ -420,12 +420,12 @@ void op_releasedir(fuse_req_t req, fuse_ino_t, fuse_file_info* fi) {
 }
 
 void op_fsyncdir(fuse_req_t req, fuse_ino_t node, int, fuse_file_info*) {
-  run_interruptible(req, kFsyncdir, About::kChange, [&](Filesystem& fs) { return fs.fsync_directory(node); },
+  run(req, kFsyncdir, About::kChange, [&](Filesystem& fs) { return fs.fsync_directory(node); },
                     kReplyDone);
 }
 
 void op_statfs(fuse_req_t req, fuse_ino_t) {
-  run_interruptible(req, kStatfs, About::kNode, [&](Filesystem& fs) { return fs.statfs(); },
+  run(req, kStatfs, About::kNode, [&](Filesystem& fs) { return fs.statfs(); },
                     [](Server&, fuse_req_t r, StoreUsage usage) {
                       struct statvfs st {};
                       st.f_bsize = kBlockBytes;

@@ -5,9 +5,7 @@
 // ends the call replies, still inside the strand. So a call that waits for the ring holds no thread and no lock.
 // Two threads of their own make the kernel drop names and pages (notice_thread.h).
 //
-// Signals: the kernel reports every signal that comes while a program waits, also those that the program handles.
-// Few programs expect stat(2) or close(2) to fail with EINTR. So a call ends with EINTR only if its program is
-// being killed (end_dying).
+// Signals: a call ends with EINTR only if its program is being killed; see waiting_calls.h.
 #pragma once
 
 #include <cstdint>
@@ -74,7 +72,8 @@ class FuseServer {
   bool write_back_maps();
   /// Bounds the table of inodes, which is as large as the kernel's. Call it now and then, without the strand.
   void limit_inodes();
-  /// Answers the requests of programs that are being killed. Call it several times a second, without the strand.
+  /// Answers the requests of programs that are being killed, and serves those that had to wait for their calls. Call it
+  /// several times a second, without the strand.
   void end_dying();
   /// Returns (name, number of requests so far) for each kind of request that came. Call it inside the strand.
   std::vector<std::pair<std::string, std::uint64_t>> counters() const;

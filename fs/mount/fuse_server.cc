@@ -14,7 +14,6 @@
 #include "fs/mount/past_ops.h"
 #include "fs/mount/process_groups.h"
 #include "fs/mount/raw_requests.h"
-#include "fs/mount/system_env.h"
 
 namespace kinfs::fs {
 namespace {
@@ -47,13 +46,18 @@ Result<fuse_session*> new_session(Server& server) {
   return session;
 }
 
-/// libfuse serves nothing before an INIT. The real one is answered here, or was by a process that has died since.
-void repeat_init(fuse_session* session) {
-  auto request = init_for_libfuse();
+void pass_to_libfuse(Server& server, std::span<char> request) {
+  server.clears_set_id = clears_set_id({request.data(), request.size()});
   fuse_buf buffer{};
   buffer.mem = request.data();
   buffer.size = request.size();
-  fuse_session_process_buf(session, &buffer);
+  fuse_session_process_buf(server.session, &buffer);
+}
+
+/// libfuse serves nothing before an INIT. The real one is answered here, or was by a process that has died since.
+void repeat_init(Server& server) {
+  auto request = init_for_libfuse();
+  pass_to_libfuse(server, request);
 }
 
 }  // namespace
@@ -62,7 +66,12 @@ FuseServer::FuseServer(std::unique_ptr<Impl> impl) : impl_(std::move(impl)) {
   ::fcntl(requests(), F_SETFL, O_NONBLOCK);  // a request is taken back when its program is killed
   impl_->names.emplace(connection(), requests());
   impl_->pages.emplace(connection(), requests());
-  impl_->locks.emplace(impl_->filesystem.locks(), impl_->strand, impl_->session, *impl_->names, *impl_->pages);
+  impl_->waiting.emplace(requests(), [&server = *impl_](const auto& nodes, auto names) {
+    server.drop_pages(nodes);
+    for (auto& name : names) server.drop_name(std::move(name));
+  });
+  impl_->locks.emplace(impl_->filesystem.locks(), impl_->strand, impl_->session, *impl_->waiting, *impl_->names,
+                       *impl_->pages);
 }
 
 FuseServer::~FuseServer() {
@@ -121,7 +130,7 @@ int FuseServer::requests() const { return fuse_session_fd(impl_->session); }
 
 void FuseServer::begin(std::function<void()> ready) {
   impl_->ready = std::move(ready);
-  if (impl_->resumed) repeat_init(impl_->session);
+  if (impl_->resumed) repeat_init(*impl_);
   const std::lock_guard lock(impl_->strand);
   impl_->filesystem.tell(impl_.get());
   impl_->filesystem.check_groups([&ids = impl_->options.ids](const Caller& caller, std::uint32_t gid) {
@@ -139,13 +148,15 @@ bool FuseServer::serve_next() {
   const ByteView request(static_cast<const char*>(impl_->request.mem), static_cast<std::size_t>(size));
   if (const auto reply = reply_to_init(request); !reply.empty()) {
     if (::write(requests(), reply.data(), reply.size()) < 0) return false;
-    repeat_init(impl_->session);
+    repeat_init(*impl_);
     return true;
   }
   const auto& gate = impl_->options.gate;
-  if (gate && gate({static_cast<char*>(impl_->request.mem), request.size()}, requests())) return true;
-  impl_->clears_set_id = clears_set_id(request);
-  fuse_session_process_buf(impl_->session, &impl_->request);
+  const std::span bytes(static_cast<char*>(impl_->request.mem), request.size());
+  if (gate && gate(bytes, requests())) return true;
+  const std::lock_guard serving(impl_->serving);
+  if (const std::lock_guard lock(impl_->strand); !impl_->waiting->admit(request)) return true;
+  pass_to_libfuse(*impl_, bytes);
   return fuse_session_exited(impl_->session) == 0;
 }
 
@@ -193,13 +204,14 @@ void FuseServer::limit_inodes() {
 }
 
 void FuseServer::end_dying() {
-  const std::lock_guard lock(impl_->strand);
-  std::erase_if(impl_->interruptible, [](const auto& entry) {
-    const auto& one = entry.second;
-    if (!one.interrupted || !one.registered || !is_dying(fuse_req_ctx(one.req)->pid)) return false;
-    fuse_reply_err(one.req, EINTR);
-    return true;
-  });
+  const std::lock_guard serving(impl_->serving);
+  std::unique_lock lock(impl_->strand);
+  impl_->waiting->end_killed();
+  while (auto request = impl_->waiting->admit_held()) {
+    lock.unlock();
+    pass_to_libfuse(*impl_, *request);
+    lock.lock();
+  }
 }
 
 std::vector<std::pair<std::string, std::uint64_t>> FuseServer::counters() const {

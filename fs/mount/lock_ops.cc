@@ -48,7 +48,8 @@ struct flock flock_of(const std::optional<Lock>& lock) {
 
 void LockOps::get(fuse_req* req, const fuse_file_info& file, const struct ::flock& range) {
   const std::lock_guard strand(strand_);
-  spawn(locks_.test(lock_of(file, range)), [req](const Result<std::optional<Lock>>& obstacle) {
+  spawn(locks_.test(lock_of(file, range)), [this, req, number = waiting_.begin()](const Result<std::optional<Lock>>& obstacle) {
+    waiting_.end(number);
     if (!obstacle) return fuse_reply_err(req, ENOLCK);
     const auto found = flock_of(*obstacle);
     return fuse_reply_lock(req, &found);
@@ -84,7 +85,8 @@ void LockOps::lock(fuse_req* req, const Lock& wish, bool waits) {
     fuse_req_interrupt_func(req, on_interrupt, this);
     strand.lock();
   }
-  spawn(locks_.lock(request), [this, req](const Result<LockOutcome>& outcome) {
+  spawn(locks_.lock(request), [this, req, number = waiting_.begin()](const Result<LockOutcome>& outcome) {
+    waiting_.end(number);
     requests_.erase(req);
     fuse_reply_err(req, outcome ? errno_of(*outcome) : ENOLCK);
   });
@@ -92,7 +94,10 @@ void LockOps::lock(fuse_req* req, const Lock& wish, bool waits) {
 
 void LockOps::unlock(fuse_req* req, std::uint64_t node, const Lock& held) {
   const std::lock_guard strand(strand_);
-  spawn(locks_.unlock(node, held.owner, held.range), [req](Unit) { fuse_reply_err(req, 0); });
+  spawn(locks_.unlock(node, held.owner, held.range), [this, req, number = waiting_.begin()](Unit) {
+    waiting_.end(number);
+    fuse_reply_err(req, 0);
+  });
 }
 
 Task<Result<Unit>> LockOps::close(Task<Result<Unit>> flush, std::uint64_t node, std::uint64_t owner) {

@@ -12,6 +12,7 @@
 
 #include "fs/files/locks.h"
 #include "fs/mount/notice_thread.h"
+#include "fs/mount/waiting_calls.h"
 
 struct fuse_file_info;
 struct fuse_req;
@@ -22,8 +23,9 @@ namespace kinfs::fs {
 class LockOps final : public AwaitedNotices {
  public:
   /// End the threads `names` and `pages` before this object.
-  LockOps(Locks& locks, std::mutex& strand, fuse_session* session, NoticeThread& names, NoticeThread& pages)
-      : locks_(locks), strand_(strand), session_(session), names_(names), pages_(pages) {}
+  LockOps(Locks& locks, std::mutex& strand, fuse_session* session, WaitingCalls& waiting, NoticeThread& names,
+          NoticeThread& pages)
+      : locks_(locks), strand_(strand), session_(session), waiting_(waiting), names_(names), pages_(pages) {}
 
   void get(fuse_req* req, const fuse_file_info& file, const struct ::flock& range);
   void set(fuse_req* req, std::uint64_t node, const fuse_file_info& file, const struct ::flock& range, bool waits);
@@ -46,6 +48,7 @@ class LockOps final : public AwaitedNotices {
   Locks& locks_;
   std::mutex& strand_;
   fuse_session* session_;
+  WaitingCalls& waiting_;
   NoticeThread& names_;
   NoticeThread& pages_;
   std::unordered_map<fuse_req*, LockRequestPtr> requests_;    // without a reply; inside the strand

@@ -92,13 +92,13 @@ void past_release(fuse_req_t req, fuse_ino_t, fuse_file_info* fi) {
 }
 
 void past_read(fuse_req_t req, fuse_ino_t, std::size_t size, off_t offset, fuse_file_info* fi) {
-  run_interruptible(
+  run(
       req, kRead, About::kNode, [&](Filesystem&) { return past_of(req).read(fi->fh, offset, size); },
       [](Server&, fuse_req_t r, const Bytes& bytes) { fuse_reply_buf(r, bytes.data(), bytes.size()); });
 }
 
 void past_lseek(fuse_req_t req, fuse_ino_t, off_t offset, int whence, fuse_file_info* fi) {
-  run_interruptible(
+  run(
       req, kLseek, About::kNode, [&](Filesystem&) { return past_of(req).seek(fi->fh, offset, whence == SEEK_DATA); },
       [](Server&, fuse_req_t r, std::optional<std::uint64_t> at) {
         return at ? fuse_reply_lseek(r, static_cast<off_t>(*at)) : fuse_reply_err(r, ENXIO);
@@ -107,7 +107,7 @@ void past_lseek(fuse_req_t req, fuse_ino_t, off_t offset, int whence, fuse_file_
 
 template <bool kIsPlus>
 void past_readdir(fuse_req_t req, fuse_ino_t, std::size_t size, off_t offset, fuse_file_info* fi) {
-  run_interruptible(
+  run(
       req, kReaddir, About::kNode, [&](Filesystem&) { return past_of(req).list(fi->fh, offset); },
       [size](Server& server, fuse_req_t r, const std::vector<Listed>& names) {
         reply_listing(server, r, names, size, kIsPlus);

@@ -19,7 +19,7 @@ int reply_value(fuse_req_t req, const Bytes& value, std::size_t size) {
 void op_getxattr(fuse_req_t req, fuse_ino_t node, const char* name, std::size_t size) {
   // ls(1) asks for the label of each file, until it hears that the file system has none.
   const int absent = std::string_view(name) == "security.selinux" ? EOPNOTSUPP : ENODATA;
-  run_interruptible(
+  run(
       req, kGetxattr, About::kNode, [&](Filesystem& fs) { return fs.getxattr(node, name, caller_of(req).thread); },
       [size, absent, has_ids = is_acl(name)](Server&, fuse_req_t r, const std::optional<Bytes>& value) {
         if (!value) return fuse_reply_err(r, absent);
@@ -28,7 +28,7 @@ void op_getxattr(fuse_req_t req, fuse_ino_t node, const char* name, std::size_t 
 }
 
 void op_listxattr(fuse_req_t req, fuse_ino_t node, std::size_t size) {
-  run_interruptible(
+  run(
       req, kListxattr, About::kNode, [&](Filesystem& fs) { return fs.listxattr(node); },
       [size](Server&, fuse_req_t r, const std::vector<std::string>& names) {
         Bytes list;
