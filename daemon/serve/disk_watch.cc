@@ -49,6 +49,7 @@ DiskWatch::~DiskWatch() {
 
 void DiskWatch::run() {
   const auto watchdog_ms = static_cast<int>(watchdog_interval_ms());
+  std::int64_t notified_ms = 0;
   for (;;) {
     pollfd wait{listener_.get(), POLLIN, 0};
     ::poll(&wait, 1, watchdog_ms > 0 ? watchdog_ms : -1);
@@ -59,10 +60,14 @@ void DiskWatch::run() {
     // Without a free descriptor, the listener stays readable.
     if (clients.empty() && wait.revents == POLLIN) std::this_thread::sleep_for(kLoopPatience);
     const bool stalls = disk_stalls();
-    // A restart would wait for the same disk, and programs would get errors meanwhile.
-    if (stalls) notify_alive();
     const char answer = stalls ? cluster::kDiskStalls : cluster::kDiskWorks;
     for (const auto& client : clients) ::send(client.get(), &answer, 1, MSG_NOSIGNAL);
+    // A restart would wait for the same disk, and programs would get errors meanwhile. Notices stay rare, because they
+    // block if systemd waits for that disk too, and its queue is full.
+    const auto now_ms = cluster::EventLoop::mono_ms();
+    if (!stalls || now_ms - notified_ms < watchdog_ms / 2) continue;
+    notified_ms = now_ms;
+    notify_alive();
   }
 }
 

@@ -49,9 +49,8 @@ void op_ioctl(fuse_req_t req, fuse_ino_t node, unsigned command, void* /*argumen
   const auto call = [&](Filesystem&) {
     return is_older ? answer_older_call(bytes, serve) : service->channel().exchange(fi->fh, uid, bytes, serve);
   };
-  run(req, kIoctl, About::kNodeChange, call, [](Server&, fuse_req_t r, const Bytes& piece) {
-    fuse_reply_ioctl(r, 0, piece.data(), piece.size());
-  });
+  run(req, kIoctl, About::kNodeChange, call,
+      [](Server&, fuse_req_t r, const Bytes& piece) { fuse_reply_ioctl(r, 0, piece.data(), piece.size()); });
 }
 
 void end_call(Server& server, std::uint64_t handle) {

@@ -161,8 +161,9 @@ void op_setattr(fuse_req_t req, fuse_ino_t node, struct stat* st, int set, fuse_
 }
 
 void op_readlink(fuse_req_t req, fuse_ino_t node) {
-  run(req, kReadlink, About::kNode, [&](Filesystem& fs) { return fs.readlink(node); },
-                    [](Server&, fuse_req_t r, std::string target) { fuse_reply_readlink(r, target.c_str()); });
+  run(
+      req, kReadlink, About::kNode, [&](Filesystem& fs) { return fs.readlink(node); },
+      [](Server&, fuse_req_t r, std::string target) { fuse_reply_readlink(r, target.c_str()); });
 }
 
 void op_mknod(fuse_req_t req, fuse_ino_t parent, const char* name, mode_t mode, dev_t device) {
@@ -276,9 +277,10 @@ void op_create(fuse_req_t req, fuse_ino_t parent, const char* name, mode_t mode,
 }
 
 void op_read(fuse_req_t req, fuse_ino_t, std::size_t size, off_t offset, fuse_file_info* fi) {
-  run(req, kRead, About::kNode,
-                    [&](Filesystem& fs) { return fs.read(fi->fh, static_cast<std::uint64_t>(offset), size); },
-                    [](Server&, fuse_req_t r, Bytes bytes) { fuse_reply_buf(r, bytes.data(), bytes.size()); });
+  run(
+      req, kRead, About::kNode,
+      [&](Filesystem& fs) { return fs.read(fi->fh, static_cast<std::uint64_t>(offset), size); },
+      [](Server&, fuse_req_t r, Bytes bytes) { fuse_reply_buf(r, bytes.data(), bytes.size()); });
 }
 
 void op_write(fuse_req_t req, fuse_ino_t, const char* data, std::size_t size, off_t offset, fuse_file_info* fi) {
@@ -321,7 +323,8 @@ void op_flush(fuse_req_t req, fuse_ino_t node, fuse_file_info* fi) {
 }
 
 void op_fsync(fuse_req_t req, fuse_ino_t, int, fuse_file_info* fi) {
-  run(req, kFsync, About::kChange, [&](Filesystem& fs) { return fs.fsync(fi->fh); }, kReplyDone);
+  run(
+      req, kFsync, About::kChange, [&](Filesystem& fs) { return fs.fsync(fi->fh); }, kReplyDone);
 }
 
 void op_release(fuse_req_t req, fuse_ino_t node, fuse_file_info* fi) {
@@ -420,25 +423,26 @@ void op_releasedir(fuse_req_t req, fuse_ino_t, fuse_file_info* fi) {
 }
 
 void op_fsyncdir(fuse_req_t req, fuse_ino_t node, int, fuse_file_info*) {
-  run(req, kFsyncdir, About::kChange, [&](Filesystem& fs) { return fs.fsync_directory(node); },
-                    kReplyDone);
+  run(
+      req, kFsyncdir, About::kChange, [&](Filesystem& fs) { return fs.fsync_directory(node); }, kReplyDone);
 }
 
 void op_statfs(fuse_req_t req, fuse_ino_t) {
-  run(req, kStatfs, About::kNode, [&](Filesystem& fs) { return fs.statfs(); },
-                    [](Server&, fuse_req_t r, StoreUsage usage) {
-                      struct statvfs st {};
-                      st.f_bsize = kBlockBytes;
-                      st.f_frsize = 4096;
-                      st.f_blocks = usage.total_bytes / st.f_frsize;
-                      st.f_bfree = usage.free_bytes / st.f_frsize;
-                      st.f_bavail = st.f_bfree;
-                      st.f_files = usage.rows_estimate + st.f_bfree;
-                      st.f_ffree = st.f_bfree;
-                      st.f_favail = st.f_ffree;
-                      st.f_namemax = kMaxNameBytes;
-                      fuse_reply_statfs(r, &st);
-                    });
+  run(
+      req, kStatfs, About::kNode, [&](Filesystem& fs) { return fs.statfs(); },
+      [](Server&, fuse_req_t r, StoreUsage usage) {
+        struct statvfs st {};
+        st.f_bsize = kBlockBytes;
+        st.f_frsize = 4096;
+        st.f_blocks = usage.total_bytes / st.f_frsize;
+        st.f_bfree = usage.free_bytes / st.f_frsize;
+        st.f_bavail = st.f_bfree;
+        st.f_files = usage.rows_estimate + st.f_bfree;
+        st.f_ffree = st.f_bfree;
+        st.f_favail = st.f_ffree;
+        st.f_namemax = kMaxNameBytes;
+        fuse_reply_statfs(r, &st);
+      });
 }
 
 }  // namespace

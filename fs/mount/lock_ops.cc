@@ -48,12 +48,13 @@ struct flock flock_of(const std::optional<Lock>& lock) {
 
 void LockOps::get(fuse_req* req, const fuse_file_info& file, const struct ::flock& range) {
   const std::lock_guard strand(strand_);
-  spawn(locks_.test(lock_of(file, range)), [this, req, number = waiting_.begin()](const Result<std::optional<Lock>>& obstacle) {
-    waiting_.end(number);
-    if (!obstacle) return fuse_reply_err(req, ENOLCK);
-    const auto found = flock_of(*obstacle);
-    return fuse_reply_lock(req, &found);
-  });
+  spawn(locks_.test(lock_of(file, range)),
+        [this, req, number = waiting_.begin()](const Result<std::optional<Lock>>& obstacle) {
+          waiting_.end(number);
+          if (!obstacle) return fuse_reply_err(req, ENOLCK);
+          const auto found = flock_of(*obstacle);
+          return fuse_reply_lock(req, &found);
+        });
 }
 
 void LockOps::set(fuse_req* req, std::uint64_t node, const fuse_file_info& file, const struct ::flock& range,

@@ -5,8 +5,9 @@
 // Exit codes: 0 mounted and serving (with -f: unmounted again), 2 usage, 3 no daemon, or changes that could not be
 // published at the end, 4 refused, 5 internal.
 //
-// Order at the end: the mount serves the kernel until the directory is unmounted or a signal comes. Then it puts
-// all unpublished changes. Only then do the mount and the process end.
+// Order at the end: the mount serves the kernel until the directory is unmounted or a signal comes; at a shutdown,
+// until the other programs have ended too (shutdown.h). Then it puts all unpublished changes. Only then do the mount
+// and the process end.
 #include <fcntl.h>
 #include <fmt/format.h>
 #include <fmt/ranges.h>
@@ -47,8 +48,10 @@
 #include "fs/mount/mount_helper.h"
 #include "fs/mount/mount_note.h"
 #include "fs/mount/mount_options.h"
+#include "fs/mount/mount_point.h"
 #include "fs/mount/mount_table.h"
 #include "fs/mount/replay_gate.h"
+#include "fs/mount/shutdown.h"
 #include "fs/mount/system_env.h"
 #include "fs/past/tree.h"
 #include "fs/watch/relay.h"
@@ -108,7 +111,7 @@ std::optional<Refusal> check_directory(Options& options) {
     return Refusal{kRefused,
                    fmt::format("{} is a mount point already; unmount it first (umount {})", directory, directory)};
   }
-  if (awaits_mount(directory)) return std::nullopt;
+  if (awaits_mount(directory) || is_closed_mount_point(options.socket, directory)) return std::nullopt;
   if (!std::filesystem::is_empty(directory, error) || error) {
     return Refusal{
         kRefused, fmt::format("{} is not empty: mounting would hide what is in it; use an empty directory", directory)};
@@ -210,6 +213,7 @@ void log_counters(Mount& mount) {
 void run_timer(Mount& mount, const sigset_t& signals) {
   MemoryAtRest memory;
   std::int64_t worked_ms = 0;
+  std::optional<ShutdownWait> ending;
   while (!mount.is_unmounted) {
     const bool rests = mount.ticks_to_rest == 0 || --mount.ticks_to_rest == 0;
     if (!rests) worked_ms = mount.env.mono_ms();
@@ -217,11 +221,14 @@ void run_timer(Mount& mount, const sigset_t& signals) {
       const std::lock_guard lock(mount.strand);
       mount.filesystem->shrink_caches();
     });
-    const auto pause = rests ? timespec{1, 0} : timespec{0, kTickMs * 1'000'000};
+    const auto pause = rests && !ending ? timespec{1, 0} : timespec{0, kTickMs * 1'000'000};
     const int signal = sigtimedwait(&signals, nullptr, &pause);
     if (signal == SIGUSR1) log_counters(mount);
-    if (signal == SIGTERM || signal == SIGINT) {
+    if ((signal == SIGTERM || signal == SIGINT) && !ending) {
       spdlog::info("signal {}: unmounting", signal);
+      ending.emplace();
+    }
+    if (ending && ending->is_over()) {
       if (!mount.server->write_back_maps()) spdlog::error("changes through shared memory maps may be lost");
       return;
     }
@@ -294,6 +301,17 @@ Task<Result<std::string>> ask_own_daemon(Mount* mount, std::string command, std:
   co_return co_await mount->client->admin(std::move(command), std::move(arguments));
 }
 
+Result<std::unique_ptr<FuseServer>> close_and_mount(const Options& options, Mount& mount, FuseOptions fuse) {
+  const bool was_closed = looks_closed(options.directory);
+  if (const auto closed = close_mount_point(options.socket, options.directory); !closed)
+    spdlog::warn("closing the mount point: {}", closed.error().text);
+  std::optional<MountPermit> permit(options.directory);
+  auto server = FuseServer::mount(*mount.filesystem, mount.strand, std::move(fuse));
+  permit.reset();
+  if (!server && !was_closed) (void)open_mount_points(options.socket, options.directory);
+  return server;
+}
+
 /// Mounts the directory, or continues the mount of a process that has died.
 Result<std::unique_ptr<FuseServer>> connect_kernel(const Options& options, Mount& mount, const Shift& shift) {
   FuseOptions fuse;
@@ -319,7 +337,7 @@ Result<std::unique_ptr<FuseServer>> connect_kernel(const Options& options, Mount
   mount.filesystem->locks().resume(
       locks, [&mount](std::uint64_t node, const Bytes& held) { mount.directories->note_locks(node, held); });
   if (continues) return FuseServer::resume(*mount.filesystem, mount.strand, std::move(fuse), shift.connection);
-  auto server = FuseServer::mount(*mount.filesystem, mount.strand, std::move(fuse));
+  auto server = close_and_mount(options, mount, std::move(fuse));
   if (server && !hand_over(shift, (*server)->connection(), (*server)->device())) {
     spdlog::warn("this mount cannot recover by itself if its process dies");
   }

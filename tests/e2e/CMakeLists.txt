@@ -123,6 +123,8 @@ if(TARGET kinfs AND TARGET kinfsd AND TARGET mount.kinfs)
   kinfs_e2e(full_disks 60 waits PROCESSORS 2 PROGRAM flood ARGS FullDisk)
   kinfs_e2e(salvaging 220 QUICK Salvaging)
   kinfs_e2e(signals 10)
+  kinfs_e2e(stalled_disks 150 QUICK Waiting.test_the_only_host Killing)
+  kinfs_e2e(mount_points 25)
   kinfs_e2e(progress 60 QUICK Progress.test_first_copy_and_sync Progress.test_a_paused_host_names_the_way_out
             CleanRestart)
   kinfs_e2e(conflicts 60 QUICK Near.test_automatic_merges Near.test_overlaps_change_nothing_until_the_editor_succeeds

@@ -148,7 +148,7 @@ class Booting(Joining):
         self.is_well(host)
         host.must("sh", "-ec", f"{command}; umount {SHARED}; echo early >{SHARED}/file")
         self.restart(host)
-        self.says(host.run("kinfs", "status"), ATTENTION, "move them away")
+        self.says(host.run("kinfs", "status"), ATTENTION, f"the files in {SHARED} are not shared (file)")
         self.says(host.run("kinfs", "umount", SHARED), DONE, "no longer expected")
         self.is_well(host)
 

@@ -65,8 +65,6 @@ class GatewayTest(unittest.TestCase):
         cls.server.must("chown", "anna:", SHARED)
         code = cls.server.must("kinfs", "invite").strip()
         cls.desktop.must("kinfs", "join", code, "--name", "desktop", "--mount", SHARED)
-        for line in commands("CLOSE THE MOUNT POINT"):
-            cls.server.must("sh", "-c", line)
 
     def setUp(self):
         self.folder = self.id().rsplit(".test_", 1)[-1]

@@ -220,7 +220,7 @@ class Faults(SyncthingTest):
         self.check(lambda: self.server.must("umount", "-l", SHARED))
 
     def test_an_open_mount_point_would_pass_for_removals(self):
-        """Shows that these tests reach their case, and that the recipe needs its first step."""
+        """Shows that these tests reach their case, and that the mount point must be closed."""
         def unmount():
             self.server.must("sh", "-ec", f"umount -l {SHARED}; chmod 755 {SHARED}")
         self.addCleanup(self.server.start)

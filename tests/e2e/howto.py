@@ -229,13 +229,13 @@ class Howto(Reader):
         self.assertFalse(os.path.exists(aside))
 
     def save_early(self, host, folder, mount, *settings):
-        """Programs save into the mount point while the mount is down."""
+        """Programs save into a mount point that is open, as that of an earlier release is."""
         def says(line, *outcome):
             self.says(self.as_user(host, line, f"D={folder}", *settings), *outcome)
         says('mkdir "$D/both" "$D/open"; echo shared >"$D/both/taken"; kinfs umount "$D"', DONE)
         says("kinfs status", ATTENTION, f"{folder} is not mounted")
         says("kinfs sync", DONE, f"{folder} is not mounted")
-        says('cd "$D"; mkdir both; mkdir -m 700 open; echo early | tee both/new both/taken open/secret busy', DONE)
+        says('chmod 755 "$D"; cd "$D"; mkdir both; mkdir -m 700 open; echo early | tee both/new both/taken open/secret busy', DONE)
         says("kinfs sync", ATTENTION, "takes them in")
         with open(host.path(folder + "/busy"), "ab") as busy:
             says(mount, DONE, "taken differs", "busy is open for writing", "more private", "no later mount takes")
@@ -244,7 +244,7 @@ class Howto(Reader):
         says('cd "$D.kinfs-early-1"; test ! -e both/new; cat */* busy', DONE, "early\nearly\nearly\nlate")
         for command in ("status", "sync"):
             says(f"kinfs {command}", ATTENTION, ".kinfs-early-1")
-        says(f'kinfs umount "$D"; echo again >"$D/second"; {mount}; cat "$D/second"', DONE, "again")
+        says(f'kinfs umount "$D"; chmod 755 "$D"; echo again >"$D/second"; {mount}; cat "$D/second"', DONE, "again")
         says('mv "$D.kinfs-early-1" ~/other; kinfs sync', DONE)
         says("kinfs mount home ~/other", REFUSED, "not empty")
 

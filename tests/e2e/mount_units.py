@@ -18,7 +18,8 @@ case "$1 $2" in
   enable*) ln -sf "$2" {WANTS} ;;
   disable*) rm -f "{WANTS}/$2" ;;
   is-enabled*) [ -L "{WANTS}/$2" ] || echo disabled ;;
-  start*) ! run ExecCondition "$2" || run ExecStart "$2" ;;
+  is-active*) [ -n "$STARTS" ] && echo activating || echo inactive ;;
+  start*) echo "$2" >>/run/started; export STARTS=1; ! run ExecCondition "$2" || run ExecStart "$2" ;;
 esac
 """
 
@@ -52,6 +53,11 @@ class MountUnits(Joining):
 
     def has_no_units(self):
         self.assertEqual(self.host.must("find", UNITS, "!", "-type", "d"), "")
+
+    def test_a_mount_by_hand_goes_through_the_unit(self):
+        self.init(self.host, "--mount", SHARED)
+        self.host.must("sh", "-ec", f"kinfs umount {SHARED}; : >/run/started; kinfs mount home {SHARED}")
+        self.assertEqual((self.mounts(), read(self.host.path("/run/started"))), ([SHARED], b"kinfs-mount.service\n"))
 
     def test_the_folder_is_there_after_a_boot(self):
         host = self.host

@@ -1,4 +1,5 @@
 """Tests that kinfs init and kinfs join look before they act, finish a half-done job, and take a pasted code."""
+import hashlib
 import os
 import subprocess
 import textwrap
@@ -109,7 +110,8 @@ class SettingUp(joining.Joining):
             self.says(host.run(*command, "--mount", SHARED), DONE, "what is left", "mounted at")
             self.assertEqual(read(self.on(host, "file")), b"shared")
             self.assertCountEqual(os.listdir(host.path("/etc/kinfs")),
-                                  ["kinfs.toml", "node.key", "node.key.disk", "mount-home", "mount-home@last"])
+                                  ["kinfs.toml", "node.key", "node.key.disk", "mount-home", "mount-home@last",
+                                   "closed-" + hashlib.md5(SHARED.encode()).hexdigest()])
         self.two.must("kinfs", "umount", SHARED)
         self.two.must("kinfs", "leave")
         self.two.kill("kinfsd")

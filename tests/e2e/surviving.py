@@ -160,7 +160,6 @@ class Surviving(unittest.TestCase):
         write(self.host.path("/srv/fstab"), f"{self.line}\nhome /srv/other kinfs socket=/srv/other.sock 0 0\n"
                                             "home /srv/seldom kinfs noauto 0 0\n")
         write(self.on("in the way"), "")
-        self.says(f"mount {SHARED}", REFUSED, "not empty")
         self.says("kinfs status", ATTENTION, f"{SHARED} is not mounted, so files that are put there are not shared")
         self.assertEqual(self.mount_states(), {SHARED: "missing"})
         os.unlink(self.on("in the way"))

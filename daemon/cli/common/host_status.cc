@@ -1,6 +1,7 @@
 #include "daemon/cli/common/host_status.h"
 
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 #include <poll.h>
 #include <signal.h>
 #include <sys/syscall.h>
@@ -142,19 +143,38 @@ std::map<std::string, MountState> states_of_mounts(const std::string& socket, co
   return out;
 }
 
+/// Returns the first names in `folder`, in brackets; empty if this user may not list it.
+std::string names_in(const std::string& folder) {
+  constexpr std::size_t kMostNamed = 5;
+  auto names = kinfs::fs::paths_beginning(folder + "/");
+  const bool has_more = names.size() > kMostNamed;
+  names.resize(std::min(names.size(), kMostNamed));
+  for (auto& name : names) name = pasteable(name.substr(folder.size() + 1));
+  return names.empty() ? "" : fmt::format(" ({}{})", fmt::join(names, ", "), has_more ? " and more" : "");
+}
+
 /// Returns a problem for each place with files that were meant for the mount, and are not in it.
-std::vector<Problem> files_outside(const std::string& directory, MountState state, const UserMounts& of_user) {
+std::vector<Problem> files_outside(const std::string& socket, const std::string& directory, MountState state,
+                                   const UserMounts& of_user) {
   std::vector<Problem> out;
   const auto add = [&out](const std::string& place, const std::string& words, const std::string& way_out) {
     out.push_back({Problem::Kind::kFilesOutside, place, fmt::format("{}; {}", words, way_out), way_out});
   };
-  const bool takes_them_in = of_user.contains(directory) && of_user.at(directory).is_own;
   if (state == MountState::kMissing && has_early_files(directory)) {
-    add(directory, fmt::format("the files in {} are not shared", directory),
-        takes_them_in ? "the mount takes them in when it starts" : "move them away, mount it, and copy them in");
+    const bool takes_them_in =
+        of_user.contains(directory) && of_user.at(directory).is_own && !kinfs::fs::looks_closed(directory);
+    add(directory, fmt::format("the files in {} are not shared{}", directory, names_in(directory)),
+        takes_them_in ? "the mount takes them in when it starts"
+                      : "mount it, which puts them into a folder beside it, and move them in from there");
   }
-  for (const auto& folder : takes_them_in ? early_folders(directory) : std::vector<std::string>()) {
-    add(folder, fmt::format("the files in {} were saved before the mount was up, and are not shared", folder),
+  if (state != MountState::kMissing && kinfs::fs::hides_early_files(socket, directory)) {
+    add(directory, fmt::format("the mount {} hides files that were saved before it was up", directory),
+        "unmount it, move them away as root, mount it, and move them in");
+  }
+  for (const auto& folder : early_folders(directory)) {
+    add(folder,
+        fmt::format("the files in {} were saved before the mount was up, and are not shared{}", folder,
+                    names_in(folder)),
         fmt::format("move them into {}, and remove the folder", directory));
   }
   if (const auto originals = directory + kImportSuffix; ::access(originals.c_str(), F_OK) == 0)
@@ -189,7 +209,7 @@ void add_mount_status(Status& status, const std::string& socket) {
       }
       status.problems.push_back({Problem::Kind::kMount, directory, words, mount_words(state, directory, command)});
     }
-    std::ranges::move(files_outside(directory, state, of_user), std::back_inserter(status.problems));
+    std::ranges::move(files_outside(socket, directory, state, of_user), std::back_inserter(status.problems));
   }
 }
 
@@ -205,7 +225,7 @@ bool complain_of_mounts(const std::string& socket) {
   for (const auto& [directory, state] : states_of_mounts(absolute_path(socket), of_user)) {
     if (verdict_of(state).trouble != nullptr)
       complain(mount_words(state, directory, mount_command(socket, directory, of_user)));
-    for (const auto& problem : files_outside(directory, state, of_user)) {
+    for (const auto& problem : files_outside(socket, directory, state, of_user)) {
       complain(printable(problem.words));
       has_files_outside = true;
     }

@@ -17,21 +17,10 @@
 namespace kinfs::daemon {
 namespace {
 
-constexpr const char* kEarlySuffix = ".kinfs-early-";
+using kinfs::fs::paths_beginning;
+
 constexpr std::string_view kVolumeUnitPrefix = "kinfs-mount-";
 constexpr const char* kLastMountSuffix = "@last";  // no volume has this in its name
-
-/// Returns the paths in one folder that begin with `prefix`, sorted.
-std::vector<std::string> paths_beginning(const std::string& prefix) {
-  std::vector<std::string> out;
-  std::error_code error;
-  const auto folder = prefix.substr(0, prefix.rfind('/') + 1);
-  for (std::filesystem::directory_iterator it(folder, error), end; it != end; it.increment(error)) {
-    if (it->path().native().starts_with(prefix)) out.push_back(it->path());
-  }
-  std::ranges::sort(out);
-  return out;
-}
 
 /// Reads the directory from the command that mount_unit() has written; empty if the user has rewritten that.
 std::string directory_in_unit(const std::string& volume, bool is_of_user) {
@@ -175,28 +164,6 @@ Result<void> keep_id_maps(const std::string& socket, const std::string& volume,
 void forget_id_maps(const std::string& socket) {
   for (const auto& file : paths_beginning(mount_link_prefix(socket))) {
     if (file.ends_with(kinfs::fs::kKeptIdsSuffix)) ::unlink(file.c_str());
-  }
-}
-
-bool has_early_files(const std::string& directory) {
-  std::error_code error;
-  return std::filesystem::directory_iterator(directory, error) != std::filesystem::directory_iterator();
-}
-
-std::vector<std::string> early_folders(const std::string& directory) {
-  return paths_beginning(directory + kEarlySuffix);
-}
-
-Result<std::string> set_early_files_aside(const std::string& directory) {
-  for (int number = 1;; ++number) {
-    auto aside = fmt::format("{}{}{}", directory, kEarlySuffix, number);
-    std::error_code error;
-    if (std::filesystem::exists(std::filesystem::symlink_status(aside, error))) continue;
-    std::filesystem::rename(directory, aside, error);
-    if (!error) return aside;
-    return fail(Errc::kRefused,
-                fmt::format("{} is not empty, and cannot be renamed: {}; move its files away, and mount again",
-                            printable(directory), error.message()));
   }
 }
 

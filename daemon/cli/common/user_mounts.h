@@ -9,6 +9,7 @@
 #include <string>
 #include <vector>
 
+#include "fs/mount/mount_point.h"
 #include "storage/base/result.h"
 
 namespace kinfs::daemon {
@@ -49,12 +50,8 @@ Result<void> keep_id_maps(const std::string& socket, const std::string& volume,
                           const std::vector<std::string>& options);
 void forget_id_maps(const std::string& socket);
 
-/// Whether `directory`, which is not mounted, has early files: those that programs have put there meanwhile.
-bool has_early_files(const std::string& directory);
-/// Returns the folders beside `directory` in which early files wait.
-std::vector<std::string> early_folders(const std::string& directory);
-/// Renames `directory` to a new one of these folders, whose path it returns. A program that has a file open, or works
-/// in the directory, thus writes nothing where the mount would hide it. Fails with kRefused.
-Result<std::string> set_early_files_aside(const std::string& directory);
+using kinfs::fs::early_folders;
+using kinfs::fs::has_early_files;
+using kinfs::fs::set_early_files_aside;
 
 }  // namespace kinfs::daemon

@@ -16,6 +16,7 @@
 #include "daemon/cli/lab/lab_hosts.h"
 #include "daemon/cli/lab/lab_state.h"
 #include "daemon/join/key_file.h"
+#include "fs/mount/mount_point.h"
 #include "storage/base/bytes.h"
 #include "storage/disk/data_directory.h"
 
@@ -131,7 +132,10 @@ Result<void> take_down(LabState& lab) {
     (void)lab.save();
     return fail(Errc::kInternal, left + "the lab's state is kept; try again");
   }
-  for (const auto& host : lab.hosts) ::rmdir(host.mountpoint.c_str());
+  for (const auto& host : lab.hosts) {
+    if (::rmdir(host.mountpoint.c_str()) != 0)
+      (void)kinfs::fs::open_mount_points(lab.file(host, "kinfsd.sock"), host.mountpoint);
+  }
   if (lab.made_directory) ::rmdir(lab.directory.c_str());
   return lab.erase();
 }

@@ -15,6 +15,7 @@
 
 #include "daemon/cli/common/mounts.h"
 #include "daemon/cli/common/session.h"
+#include "fs/mount/mount_point.h"
 
 namespace kinfs::daemon {
 namespace {
@@ -131,6 +132,7 @@ Result<void> make_mountpoint(const LabHost& host) {
   if (::mkdir(host.mountpoint.c_str(), 0755) != 0 && errno != EEXIST) {
     return fail(Errc::kRefused, fmt::format("cannot make {}: {}", host.mountpoint, std::strerror(errno)));
   }
+  if (!kinfs::fs::has_early_files(host.mountpoint)) return {};
   std::error_code error;
   const std::filesystem::directory_iterator entry(host.mountpoint, error);
   if (error) return fail(Errc::kRefused, fmt::format("cannot mount at {}: {}", host.mountpoint, error.message()));

@@ -24,6 +24,7 @@
 #include "daemon/cli/common/mounts.h"
 #include "daemon/cli/common/process.h"
 #include "daemon/cli/common/session.h"
+#include "fs/mount/mount_point.h"
 #include "fs/mount/mount_table.h"
 #include "storage/base/descriptor.h"
 #include "storage/base/whole_file.h"
@@ -237,7 +238,9 @@ Result<void> check_mount_point(const std::string& directory, const Config& confi
   if (::geteuid() != 0 && !find_program("fusermount3")) {
     return fail(Errc::kRefused, "cannot mount without root, because fusermount3 is missing; install the package fuse3");
   }
-  auto why = obstacle_to_mounting(directory, imports);
+  const bool is_ready = kinfs::fs::is_closed_mount_point(config.socket, directory) &&
+                        (path_exists(config.data_dir + "/FORMAT") || !kinfs::fs::has_early_files(directory));
+  auto why = is_ready ? "" : obstacle_to_mounting(directory, imports);
   for (const auto& own : {config.data_dir, config.socket, config.key_file, config.log_file, file}) {
     if (own.empty() || !(lies_in(own, directory) || lies_in(directory, own))) continue;
     why = fmt::format("kinfsd needs {} for itself. Leave --mount out", own);

@@ -95,7 +95,7 @@ Result<void> forget_for_boots(const std::string& socket, const std::string& dire
     if (auto removed = Launcher(one.config_file).forget_mount(kept.volume); !removed) return removed;
   }
   forget_user_mounts(socket, directory);
-  return {};
+  return fs::open_mount_points(socket, directory);
 }
 
 }  // namespace

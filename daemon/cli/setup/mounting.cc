@@ -62,6 +62,32 @@ Result<void> check_mountpoint(const std::string& directory) {
   return {};
 }
 
+/// Makes and closes a directory at which this host expects the mount, even if the mount then fails. Refuses files in
+/// any other. Returns whether it has early files that the mount is to take in.
+Result<bool> prepare_mountpoint(const MountOptions& options, const std::string& socket, const std::string& directory) {
+  const auto known = user_mounts(socket)[directory];
+  const bool is_known = known.volume == options.volume;
+  if ((options.keeps || (is_known && known.is_own)) && !mount_at(directory)) {
+    if (auto made = make_folders(directory, 0755); !made) return pass(std::move(made));
+  }
+  if (auto good = check_mountpoint(directory); !good) return pass(std::move(good));
+  if (mount_at(directory)) return false;  // looking into an automount would start it
+  const bool is_closed = kinfs::fs::is_closed_mount_point(socket, directory);
+  const bool has_files = has_early_files(directory);
+  if (!is_known && !is_closed) {
+    if (!has_files) return false;
+    return fail(Errc::kRefused, printable(directory) +
+                                    " is not empty: mounting would hide its files; use an empty "
+                                    "directory, or add --import");
+  }
+  if (has_files && !is_closed && known.is_own) return true;
+  (void)kinfs::fs::close_mount_point(socket, directory);  // mount.kinfs tries again, and logs a failure
+  if (has_files)
+    complain(fmt::format("note: the files that were put into {} meanwhile are not shared; see `kinfs status`",
+                         printable(directory)));
+  return false;
+}
+
 /// Starts the daemon of this user's own host if `socket` is its socket, and no systemd is there to do it.
 Result<void> start_own_daemon(const std::string& socket) {
   if (!has_user_host() || Session::open(socket)) return {};
@@ -114,6 +140,23 @@ bool has_kinfs_at(const std::string& directory) { return is_kinfs(mount_at(direc
 bool is_due(const std::string& socket, const std::string& volume, const std::string& directory) {
   return !fstab_decides(socket, volume, directory) &&
          (!has_kinfs_at(directory) || !mount_answers(directory, kFirstListingMs));
+}
+
+/// Leaves a plain `kinfs mount` to the unit of that directory, and returns whether it has mounted. A mount by hand
+/// would end with the session of its maker, before other programs have saved.
+bool mount_through_unit(const MountOptions& options) {
+  const auto known = user_mounts(options.socket)[options.directory];
+  if (known.unit.empty() || known.volume != options.volume || !options.options.empty()) return false;
+  const auto systemctl = [&](const char* verb) {
+    std::string said;
+    (void)run_program({"/usr/bin/systemctl", known.is_own ? "--user" : "--system", verb, known.unit}, kMountTimeoutMs,
+                      &said);
+    return said;
+  };
+  // The unit runs this command too, and is "activating" then.
+  if (const auto state = systemctl("is-active"); state != "inactive\n" && state != "failed\n") return false;
+  systemctl("start");
+  return has_kinfs_at(options.directory);
 }
 
 void remember_mount(const MountOptions& mount, bool is_lasting) {
@@ -169,13 +212,8 @@ int mount(const MountOptions& options) {
                                                 printable(options.directory), printable(directory))});
   }
   if (options.only_asks) return is_due(socket, options.volume, directory) ? kExitDone : kExitAttention;
-  const auto wanted = user_mounts(socket);
-  const bool is_wanted =
-      wanted.contains(directory) && wanted.at(directory).is_own && wanted.at(directory).volume == options.volume;
-  if ((options.keeps || is_wanted) && !mount_at(directory)) {
-    if (auto made = make_folders(directory, 0755); !made) return give_up(made.error());
-  }
-  if (auto good = check_mountpoint(directory); !good) return give_up(good.error());
+  const auto has_files = prepare_mountpoint(options, socket, directory);
+  if (!has_files) return give_up(has_files.error());
   if (auto started = start_own_daemon(socket); !started) return give_up(started.error());
   auto session = Session::open(socket);
   if (!session && options.volume != kinfs::fs::kHomeName) {
@@ -186,15 +224,10 @@ int mount(const MountOptions& options) {
   if (!session) return give_up(session.error());
   if (auto known = check_has_files(*session, options.volume); !known) return give_up(known.error());
   const MountOptions whole{socket, options.volume, directory, options.options, false, options.importer};
-  const bool has_files = has_user_host() && has_early_files(directory);
-  if (has_files && !is_wanted) {
-    return give_up(
-        {Errc::kRefused, printable(directory) +
-                             " is not empty: mounting would hide its files; use an empty directory, or add --import"});
-  }
   if (const auto kept = options.keeps ? keep_id_maps(socket, options.volume, options.options) : Result<void>(); !kept)
     complain(kept.error().text);
   if (options.keeps && has_user_host()) return mount_at_each_login(whole);
+  if (!options.keeps && !options.is_setup && mount_through_unit(whole)) return kExitDone;
   auto status = session->admin("status");
   if (!status) return give_up(status.error());
   const auto node = status->value("node", Json::object());
@@ -216,8 +249,8 @@ int mount(const MountOptions& options) {
   add("client", client_of(node, directory));
   for (const auto& list : options.options) all += "," + list;
   const std::vector<std::string> command{*helper, options.volume, directory, "-o", all};
-  const auto code = has_files && options.importer != nullptr ? mount_over_early_files(command, whole)
-                                                             : run_program(command, kMountTimeoutMs);
+  const auto code = *has_files && options.importer != nullptr ? mount_over_early_files(command, whole)
+                                                              : run_program(command, kMountTimeoutMs);
   if (!code) return give_up(code.error());
   if (*code != kExitDone) return *code;
   if (options.keeps) print_fstab_line(whole, node.value("name", own_host_name()));
@@ -252,6 +285,8 @@ int mount_and_import(MountOptions options, Importer& importer) {
     if (const auto host = host_with_user_units(options.socket); !host) return give_up(host.error());
   }
   auto ready = check_has_files(*session, options.volume);
+  // The top of the volume may get the owner and the mode of this folder.
+  if (ready && !is_begun && !importer.is_dry_run()) ready = kinfs::fs::open_mount_points(options.socket, directory);
   if (ready && !is_begun) ready = check_import(directory, originals, data_dir);
   if (ready && (lies_in(data_dir, directory) || lies_in(options.socket, directory)))
     ready = fail(Errc::kRefused, printable(directory) + " has the data of kinfs itself; import a folder beside that");

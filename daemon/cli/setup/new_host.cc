@@ -240,6 +240,8 @@ int NewHost::finish_dry_run() {
 Result<void> NewHost::check_start(const Config& config) const {
   if (!is_resumed_ ? !options_.mount.empty() : !is_mounted()) {
     const bool imports = options_.importer && !(is_resumed_ && is_importing());
+    // The top of the volume may get the owner and the mode of this folder.
+    if (imports && !is_dry_run()) (void)kinfs::fs::open_mount_points(absolute_path(config.socket), options_.mount);
     if (auto good = imports ? check_import(options_.mount, originals(), config.data_dir) : Result<void>(); !good)
       return good;
     if (auto good = check_mount_point(options_.mount, config, file_, imports); !good) return good;

@@ -131,6 +131,7 @@ Result<std::string> set_data_aside(const Launcher& launcher, const std::string& 
 Result<void> take_setup_off(const Launcher& launcher, const Config& config, bool has_last_copies) {
   if (auto done = unmount_all(config); !done) return done;
   if (auto done = launcher.stop(config); !done) return done;
+  if (auto opened = fs::open_mount_points(absolute_path(config.socket)); !opened) complain(opened.error().text);
   forget_user_mounts(config.socket);
   forget_id_maps(config.socket);
   if (auto done = launcher.forget(); !done) return done;

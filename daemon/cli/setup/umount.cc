@@ -1,6 +1,7 @@
 #include "daemon/cli/setup/umount.h"
 
 #include <fmt/format.h>
+#include <poll.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -16,6 +17,7 @@
 #include "daemon/cli/common/process.h"
 #include "daemon/cli/common/session.h"
 #include "daemon/cli/common/user_mounts.h"
+#include "fs/mount/shutdown.h"
 #include "storage/base/bytes.h"
 #include "storage/base/lost_note.h"
 #include "storage/base/whole_file.h"
@@ -24,6 +26,7 @@ namespace kinfs::daemon {
 namespace {
 
 constexpr std::int64_t kAnswerMs = 5000;
+constexpr int kShutdownLookMs = 250;
 constexpr std::size_t kMostNoteBytes = 16 << 20;
 
 /// Says so if the file system is still mounted at one of its former `places`. Its process then goes on serving.
@@ -56,6 +59,7 @@ int umount(const UmountOptions& options, const std::string& socket_option) {
     return give_up(
         {Errc::kRefused, fmt::format("the file system at {} is {}, not kinfs; use umount", directory, there->type)});
   }
+  for (kinfs::fs::ShutdownWait shutdown; !shutdown.is_over();) ::poll(nullptr, 0, kShutdownLookMs);
   const auto all = mount_processes_of(*there);
   const auto* process = all.empty() ? nullptr : &all.back();
   struct stat owner {};
