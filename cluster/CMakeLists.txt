@@ -31,6 +31,7 @@ target_include_directories(kinfs_core PUBLIC ${cluster_ROOT})
 target_sources(kinfs_core PRIVATE core/rows/opening_queue.cc core/rows/opening_check.cc core/unchecked_openings.cc
                                   core/guard_rows.cc core/upkeep/superseded.cc core/rows/spared_blocks.cc
                                   core/rows/left_entries.cc)
+target_sources(kinfs_core PRIVATE core/upkeep/offline_eviction.cc)
 target_link_libraries(kinfs_core PUBLIC kinfs_client PRIVATE fmt::fmt spdlog::spdlog)
 
 # Encodes messages. The simulator also sends its messages through this codec.

@@ -173,6 +173,7 @@ void Node::tick(Time now) {
   parts_->inventory.tick();
   parts_->reclaimer.tick();
   parts_->room.tick();
+  parts_->offline_eviction.tick();
   parts_->scrub.tick();
   parts_->opening_check.tick();
   parts_->heartbeat.tick();
@@ -326,6 +327,7 @@ void Node::set_past_duty(PastDuty duty, const std::set<Bytes>& lent_files) {
   for (const auto& file_id : lent_files) parts_->core.note_changed_file(file_id);
   const bool has_news = !lent_files.empty() || (duty.kept_from && !parts_->shedding.duty().kept_from);
   if (has_news && duty.is_tight) parts_->reclaimer.hurry();
+  parts_->offline_eviction.ask(duty.offline_bytes);
   if (parts_->shedding.set_duty(std::move(duty))) parts_->anti_entropy.fetch_left_out();
 }
 
@@ -385,7 +387,11 @@ FormatLevel Node::format_level() const { return parts_->core.dots.level(); }
 LevelView Node::levels() const { return parts_->levels.view(); }
 SpaceView Node::space() const { return parts_->reclaimer.view(); }
 bool Node::is_full() const { return parts_->core.is_full(self()); }
-RoomView Node::room() const { return parts_->room.view(); }
+RoomView Node::room() const {
+  auto out = parts_->room.view();
+  out.is_evicting |= parts_->offline_eviction.is_busy();
+  return out;
+}
 void Node::pin(std::optional<std::set<Bytes>> files, std::uint64_t bytes) { parts_->room.pin(std::move(files), bytes); }
 bool Node::is_pinned(const Bytes& file_id) const { return parts_->room.is_pinned(file_id); }
 void Node::set_files_in_use(std::optional<FileRanks> files) { parts_->room.set_files_in_use(std::move(files)); }

@@ -35,6 +35,7 @@
 #include "cluster/core/upkeep/contacts.h"
 #include "cluster/core/upkeep/horizon.h"
 #include "cluster/core/upkeep/inventory.h"
+#include "cluster/core/upkeep/offline_eviction.h"
 #include "cluster/core/upkeep/partition_sums.h"
 #include "cluster/core/upkeep/reaper.h"
 #include "cluster/core/upkeep/reclaimer.h"
@@ -85,6 +86,7 @@ struct NodeParts {
   Inventory inventory{core, contacts, tree_refs};
   Reclaimer reclaimer{core, contacts, tree_refs, shedding};
   Room room{core, anti_entropy, tree_refs};
+  OfflineEviction offline_eviction{core, room, tree_refs};
   Membership membership{core,
                         {[this] { anti_entropy.members_changed(); }, [this](Gossip& out) { horizon.add_to(out); }}};
   BanKeeper bans{core, membership};

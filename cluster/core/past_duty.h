@@ -1,4 +1,4 @@
-// The duty of a near host for the blocks that only histories need. Its history decides it; see upkeep/shedding.h.
+// The duty of a host for the blocks that only histories need. Its history decides it; see upkeep/shedding.h.
 #pragma once
 
 #include <cstdint>
@@ -17,6 +17,8 @@ struct PastDuty {
   /// If set, the host has room only for the versions of its own history from this stamp on, and for those in `kept`.
   std::optional<std::uint64_t> kept_from;
   std::set<std::uint64_t> kept;
+  /// Set while this host roams offline: it is to evict so many more bytes of live files (upkeep/offline_eviction.h).
+  std::optional<std::uint64_t> offline_bytes;
 };
 
 }  // namespace kinfs::cluster

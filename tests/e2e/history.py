@@ -506,6 +506,32 @@ class Limits(Shortly):
         self.comes_to(one, 0, 0.1)
 
 
+class DefaultLimits(Shortly):
+    def setUp(self):
+        self.hosts = Hosts(1, disk_mib=800)
+        self.addCleanup(self.hosts.end)
+
+    def test_removed_films_stay_until_they_are_forgotten(self):
+        one = self.hosts.all[0]
+        self.init(one, "--mount", SHARED)
+        self.keep_for_seconds()
+        os.mkdir(self.on(one, "films"))
+        films = {f"films/{number}": os.urandom(40 * MIB) for number in range(3)}  # more than a tenth of the disk
+        for name, content in {**films, "letter": os.urandom(MIB)}.items():
+            write(self.on(one, name), content)
+        shutil.rmtree(self.on(one, "films"))
+        os.unlink(self.on(one, "letter"))
+        self.assertIn("as long as the disk has room", str(one.must("kinfs", "history")))
+        for name, content in films.items():
+            self.assertTrue(read(self.on(one, ".kinfs/removed/" + name)) == content, name)
+        free_mib = shutil.disk_usage(one.path("/var/lib/kinfs")).free // MIB
+        one.must("fallocate", "-l", f"{free_mib - 200}M", "/var/lib/kinfs/full")
+        wait_until(lambda: b"kinfs forget" in one.run("kinfs", "status").stdout, 20, "status names the way out")
+        one.must("kinfs", "forget", SHARED + "/films")
+        wait_until(lambda: shutil.disk_usage(one.path("/var/lib/kinfs")).free > 300 * MIB, 60, "the room is free")
+        self.assertEqual(len(read(self.on(one, ".kinfs/removed/letter"))), MIB)
+
+
 class OneShortDisk(Shortly):
     def setUp(self):
         self.hosts = Hosts(3, disk_mib=800)

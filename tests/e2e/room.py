@@ -131,7 +131,9 @@ class FullDisk(Shortly):
                   "- host1 has a full disk")
         for name in names:
             os.unlink(self.on(one, name))
-        wait_until(lambda: one.status()["disk"]["block_bytes"] < MIB, 120, lambda: str(one.status()["disk"]))
+        wait_until(lambda: one.status()["disk"]["block_bytes"] < 80 * MIB, 120, lambda: str(one.status()["disk"]))
+        kept = [name for name in names if os.path.exists(self.on(one, ".kinfs/removed/" + os.path.basename(name)))]
+        self.assertGreater(len(kept), 2)  # the history gives up only what ends the shortage
         again = self.fill()
         self.assertGreaterEqual(len(again), len(names) - 1)
         self.assertEqual(read(self.on(one, "small")), b"kept\n")

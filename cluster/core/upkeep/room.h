@@ -6,7 +6,7 @@
 // Beyond its room it evicts files, in the order of eviction_order.h. It never evicts pinned files, and those in use
 // only for a write that waits. A block goes only after its owners have said that it is on their disks (Core::is_held),
 // and have the version that names it. A block that they all lack goes into the journal once more. No later file of the
-// order goes in place of such a block, unless the disk is nearly full.
+// order goes in place of such a block, unless the disk is nearly full. For the one exception, see offline_eviction.h.
 //
 // A near host evicts no file, and gets the blocks that it owns until its disk is *full* (Core::is_full). Then it is
 // short of room too, and gets none, but keeps its vote on rows. It compares when it has room again.
@@ -58,6 +58,12 @@ class Room {
   RoomView view() const;
   /// Whether the host is short of room for another reason than being selective.
   bool lacks_room() const { return lacks_room_; }
+  /// Whether the pinned files and the files in use are known. Nothing may be evicted before.
+  bool knows_files() const { return pinned_ && in_use_; }
+  /// Returns the spans of a complete survey, in the order in which they go. Needs knows_files().
+  std::deque<EvictedSpan> order_of(EvictionOrder& survey) const {
+    return survey.take(in_use_.value_or(Node::FileRanks()), room_bytes_);
+  }
 
  private:
   using Part = EvictedSpan::Part;

@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 
 #include "daemon/cli/common/conflict_search.h"
+#include "daemon/cli/common/meter.h"
 #include "daemon/cli/common/past_path.h"
 #include "fs/past/snapshots.h"
 #include "fs/past/times.h"
@@ -27,6 +28,17 @@ void add_snapshot_notices(const std::string& mount, std::vector<std::string>& no
       fmt::format("a disk is nearly full, and these snapshots keep removed files on it: {}; to free that space, run "
                   "`kinfs snapshot remove NAME {}`",
                   fmt::join(names, ", "), pasteable(mount)));
+}
+
+void add_room_notice(const std::string& mount, std::vector<std::string>& notices) {
+  constexpr std::uint64_t kLeastBytes = 64 << 20;  // less is not worth a person's time
+  const auto answer = ask_past(mount + "/" + fs::kPastFolder, {});
+  if (!answer || answer->state.bytes < kLeastBytes) return;
+  notices.push_back(fmt::format(
+      "a disk is nearly full, and the history keeps {} of removed and overwritten files; new files in kinfs "
+      "take that room by themselves. To free it for other programs, run `kinfs forget PATH` for what you "
+      "have removed",
+      bytes_words(answer->state.bytes)));
 }
 
 }  // namespace
@@ -67,9 +79,11 @@ void add_history_notices(Status& status) {
                     history.days, fs::as_local_time(history.complete_since.value_or("-"))));
   }
   std::size_t shown = 0;
+  bool tells_of_room = history.disk_short;
   const auto mass_changes = history.mass_changes;
   for (const auto& mount : items_of(status.mounts)) {
     if (mount.state != Status::Mount::State::kUp) continue;
+    if (std::exchange(tells_of_room, false)) add_room_notice(mount.directory, notices);
     if (history.disk_short) add_snapshot_notices(mount.directory, notices);
     for (const auto& one : shown < mass_changes ? mass_notices(mount.directory) : std::vector<MassNotice>()) {
       notices.push_back(fmt::format("{}; to undo that, run `{}`", one.words, one.undo));

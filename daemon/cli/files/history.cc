@@ -82,11 +82,15 @@ void print_history(const fs::HistoryState& state) {
   fmt::print("size      {} in {} versions\n", bytes_words(state.bytes), state.versions);
   if (state.oldest_ns != 0) fmt::print("oldest    {}\n", fs::local_time(state.oldest_ns));
   if (state.complete_ns != 0) fmt::print("complete  since {}\n", fs::local_time(state.complete_ns));
-  fmt::print("limits    {} days, {}{}\n", state.limits.days, bytes_words(state.room_bytes),
-             state.limits.room_mib < 0 ? " (a tenth of the disk)" : "");
-  if (state.is_shortened)
-    fmt::print("Earlier versions have gone with a disk, or for want of room; --room-mib gives it more.\n");
-  if (state.limit_bytes < state.room_bytes)
+  const bool has_limit = state.limits.room_mib >= 0;
+  fmt::print("limits    {} days, {}\n", state.limits.days,
+             has_limit ? bytes_words(state.room_bytes)
+                       : fmt::format("as long as the disk has room (now {})", bytes_words(state.limit_bytes)));
+  if (state.is_shortened) {
+    fmt::print("Earlier versions have gone with a disk, or for want of room{}.\n",
+               has_limit ? "; --room-mib gives it more" : "");
+  }
+  if (state.limit_bytes < state.room_bytes && state.limit_bytes <= state.bytes)
     fmt::print("The disk is nearly full, so new files may shrink the history to {}.\n", bytes_words(state.limit_bytes));
   if (state.limit_bytes < state.block_limit_bytes / 10 * 9)
     fmt::print("Other hosts have more room, and keep up to {} of large files.\n", bytes_words(state.block_limit_bytes));
@@ -94,6 +98,8 @@ void print_history(const fs::HistoryState& state) {
     fmt::print("Another host has less room, so large files may be left with {}.\n",
                bytes_words(state.block_limit_bytes));
   }
+  if (state.versions != 0)
+    fmt::print("To free the room of a removed file or folder for good, run: kinfs forget PATH\n");
 }
 
 }  // namespace
@@ -199,6 +205,8 @@ int forget(const HistoryOptions& options) {
   if (!is_known && forgotten == 0 && !has_others) return has_no_past(options.path);
   fmt::print("Forgot {} earlier version{} of {}. Hosts that are away do so when they return.\n", forgotten,
              forgotten == 1 ? "" : "s", pasteable(options.path));
+  if (forgotten != 0)
+    fmt::print("Their room is free in a moment; that of files removed just now, in five to ten minutes.\n");
   if (std::error_code ignored; std::filesystem::exists(path->live(), ignored)) {
     fmt::print("Its present content stays. If that has the secret too, change or remove it, and run this again.\n");
   }
@@ -206,8 +214,9 @@ int forget(const HistoryOptions& options) {
     fmt::print("Files were renamed or moved from there. Their later versions stay; forget their new names too.\n");
   for (const auto& host : away)
     fmt::print(
-        "{} is away, and keeps the bytes until it is back; its status then tells if it cannot wipe them. If it "
-        "has edited these files meanwhile, run this again after its return.\n",
+        "{} is away, and keeps the bytes until it is back; its status then tells if it cannot wipe them. The other "
+        "hosts keep the large files that it may still be editing, so that room is free only then. If it has edited "
+        "these files meanwhile, run this again after its return.\n",
         printable(host));
   if (has_older_hosts)
     fmt::print("Hosts with an older release may keep bytes until their upgrade; `kinfs status` names such hosts.\n");

@@ -8,14 +8,18 @@ constexpr std::uint32_t kWordTimeoutMs = 6000;
 
 }  // namespace
 
+std::vector<Witness> stored_words(const Store& store) {
+  const auto found = store.past(kWordsKey, {}, {.rows = 1}).value_or(PastEntries());
+  if (found.empty()) return {};
+  return fs::unpack<std::vector<Witness>>(found.front().second).value_or(std::vector<Witness>());
+}
+
 CopyWords::CopyWords(const cluster::Node& node, PeerCalls& calls, const Store& store) : node_(node), calls_(calls) {
   own_.run = node.hlc().value;
   own_.is_counting = true;
-  for (const auto& [key, value] : store.past(kWordsKey, {}, {.rows = 1}).value_or(PastEntries())) {
-    for (auto& one : fs::unpack<std::vector<Witness>>(value).value_or(std::vector<Witness>())) {
-      one.host.state = CountedHost::State::kAway;
-      others_[one.node] = one;
-    }
+  for (auto& one : stored_words(store)) {
+    one.host.state = CountedHost::State::kAway;
+    others_[one.node] = one;
   }
 }
 

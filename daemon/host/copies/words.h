@@ -70,6 +70,9 @@ struct Witness {
   static auto fields(auto& v) { return std::tie(v.node, v.word, v.heard.value, v.horizon.value); }
 };
 
+/// Returns the members with the words that CopyWords::save_to() has stored last; none if these cannot be read.
+std::vector<Witness> stored_words(const Store& store);
+
 class CopyWords {
  public:
   /// The node and the calls must outlive it.

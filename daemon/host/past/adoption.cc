@@ -100,7 +100,7 @@ Result<Adoption> History::adopt_one(OfferedRecord offered, std::int64_t now_ns, 
   if (auto& twins = twins_[age.place]; stamp < twins.next) twins.stamps.emplace(record.version.event, stamp);
   if (record.version.tree && stamp < lending_.offered.next) lending_.refused.insert(stamp);  // no heir has heard of it
   oldest_ = std::min(oldest_, stamp);
-  if (const auto added = table_.age_of(stamp)) by_size_.changed(*added), by_blocks_.changed(*added);
+  if (const auto added = table_.age_of(stamp)) rank_anew(*added);
   return Adoption::kKept;
 }
 

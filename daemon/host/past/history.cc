@@ -13,6 +13,7 @@ namespace kinfs::daemon {
 namespace {
 
 constexpr std::int64_t kBurstVersions = 100;  // of one row; after these, one version a second is kept
+constexpr std::uint64_t kKeptRewrites = 2;    // of a whole file in one run of saves; only later versions are steps
 constexpr std::size_t kMostPaces = 20'000;
 constexpr std::int64_t kRunPauseNs = 100 * fs::kMillisecondNs;
 constexpr std::size_t kOrderPage = 256;
@@ -108,6 +109,9 @@ Result<void> History::apply(Batch& batch, const std::vector<Row>& replaced, std:
     note_arrivals(place, before, row, wall_ns, &batch);
   }
   has_erased_blocks_ |= !batch.erase_blocks.empty();
+  const auto erased_bytes = batch.erase_blocks.size() * BlockTree::kLeafBytes;
+  pending_.erased(erased_bytes, trimmed_ns_);
+  lone_.erased(erased_bytes);
   auto done = store_.apply(batch);
   if (batch.put_past.size() == entries) return done;
   batch.put_past.resize(entries);
@@ -200,7 +204,20 @@ void History::take_in(const fs::DirectoryId& directory, Departure one, std::int6
   const auto ended = may_shrink ? std::optional(fs::NamePlace{directory, record.name}) : std::nullopt;
   const auto left = one.tree_bytes - block_bytes;
   if (tree) block_bytes += goes_on ? bytes_only_in(store_, *tree, one.next_tree, left) : left;
-  const auto stamp = append(arrival_of(directory, std::move(one), block_bytes), now_ns, batch);
+  if (one.may_be_thinned) {
+    // A program that overwrites each file once or twice makes no steps, however new the files are.
+    auto& run_bytes = pace_of({directory, record.name}).run_bytes;
+    if (one.is_last_state) run_bytes = 0;
+    one.is_last_state |= run_bytes < kKeptRewrites * record.size;
+    run_bytes += tree ? block_bytes : record.size;
+  }
+  const bool is_sent =
+      tree && owners_.is_offline() &&
+      !store_.has_hint(kJournal, RowKey{kVolumeHome, fs::partition_key(directory), fs::sort_key(record.name)});
+  auto arrival = arrival_of(directory, std::move(one), block_bytes);
+  arrival.may_be_thinned |= takes_all_for_steps_;
+  const auto stamp = append(std::move(arrival), now_ns, batch);
+  if (is_sent) lone_.was_sent(stamp);
   if (ended) pace_of(*ended).unshared = stamp;
 }
 
@@ -346,7 +363,7 @@ Result<bool> History::obey_page(PastAge* next) {
   for (const auto& record : *page) {
     *next = {{next->place.first, record.name}, record.stamp};
     if (!is_forgotten(next->place.first, record)) continue;
-    has_forgotten_ = true;
+    has_forgotten_ = has_obeyed_ = true;
     if (auto done = drop_content(table_.age_of(next->stamp).value_or(*next), record); !done)
       return pass(std::move(done));
   }
@@ -373,7 +390,7 @@ fs::HistoryState History::state() const {
   const auto sure = sure_room();
   return {.limits = sums.limits,
           .room_bytes = full_room_,
-          .limit_bytes = room_,
+          .limit_bytes = std::min(room_, full_room_),
           .block_limit_bytes = sure.bytes,
           .bytes = sums.bytes(),
           .versions = sums.versions,

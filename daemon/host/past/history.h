@@ -11,6 +11,7 @@
 
 #include "cluster/core/past_duty.h"
 #include "daemon/host/past/departures.h"
+#include "daemon/host/past/lone_past.h"
 #include "daemon/host/past/mass_changes.h"
 #include "daemon/host/past/owners.h"
 #include "fs/format/orphans.h"
@@ -49,6 +50,12 @@ class History {
   void before_drop(BeforeDrop call) { before_drop_ = std::move(call); }
   /// Returns the ids of the files whose blocks were released since the last call.
   std::set<Bytes> take_released() { return std::exchange(released_, {}); }
+  /// Returns whether versions were forgotten since the last call. A person may be waiting for their room.
+  bool take_has_obeyed() { return std::exchange(has_obeyed_, false); }
+  /// The caller passes its evictions on to the node.
+  LonePast& lone_past() { return lone_; }
+  /// The node has no live file left that it may evict. So lone versions may go, until a near host is in reach.
+  void note_no_copies() { has_no_copies_ = true; }
 
   /// Notes the sort key of a row of fs::kForgottenPartition.
   void learn_order(ByteView key);
@@ -78,13 +85,11 @@ class History {
   void set_others_room(const PastRoom& room, bool is_full) { others_room_ = room, is_other_full_ = is_full; }
   /// The versions that these members saw last do not expire: each may become the ancestor of a conflict.
   void set_absent(std::set<NodeId> members, std::int64_t wall_ns) { calendar_.set_absent(std::move(members), wall_ns); }
-  /// Returns the room for the history now, which is less than the limit if the disk is nearly full.
+  /// See PastRoom for these two.
   std::uint64_t room() const { return room_; }
   std::uint64_t full_room() const { return full_room_; }
   /// Whether the disk of this host, or of another one that has its blocks, is nearly full.
-  bool is_disk_short() const {
-    return room_ < full_room_ || others_room_.bytes < std::min(full_room_, others_room_.full_bytes);
-  }
+  bool is_disk_short() const { return is_tight_ || owners_.is_other_tight(); }
   /// Leaves HistoryState::recent_bytes out.
   fs::HistoryState state() const;
   std::uint64_t recent_bytes() const;
@@ -93,6 +98,10 @@ class History {
   const std::vector<fs::MassChange>& mass_changes() const { return mass_changes_.all(); }
   /// See Ranking.
   void ignore_sizes() { by_size_.ignore_sizes(), by_blocks_.ignore_sizes(); }
+  /// A planted bug, for the simulator: the limit of the steps holds for all versions.
+  void take_all_for_steps() { takes_all_for_steps_ = true; }
+  /// A planted bug, for the simulator: no past is lone.
+  void ignore_lone_past() { ignores_lone_past_ = true; }
   /// Returns the reasons for which the last purge has left forgotten bytes; see Store::purge_obstacles().
   const std::vector<std::string>& purge_obstacles() const { return obstacles_; }
   const PastTable& table() const { return table_; }
@@ -138,6 +147,7 @@ class History {
     std::int64_t busy_until_ns = 0;
     std::optional<BlockTree> skipped;  // of the first version that was left out since the last one was kept
     std::uint64_t unshared = 0;        // the stamp of the last version, if it counts with all of its blocks
+    std::uint64_t run_bytes = 0;       // of the versions since the last one that lasted, and of that one
     bool is_spent(std::int64_t now_ns) const;
   };
 
@@ -202,6 +212,10 @@ class History {
 
   // thinning.cc. Each step returns false if there is nothing to do, or it cannot be done now.
   void measure_room(std::int64_t now_ns);
+  void measure_shortages(const StoreUsage& disk, const PastRoom& own, std::int64_t now_ns);
+  bool has_set_limit() const { return table_.sums().limits.room_mib != fs::HistoryLimits::kTenthOfDisk; }
+  /// Returns the limit of the steps between two states.
+  std::uint64_t step_room() const { return has_set_limit() ? UINT64_MAX : total_room() / 10; }
   /// These return the limits of the whole history and of its blocks, wherever these lie.
   std::uint64_t total_room() const;
   std::uint64_t block_room() const;
@@ -211,7 +225,14 @@ class History {
   bool bears_all() const;
   PastOwner weakest_bearer() const;
   bool is_borne(const PastAge& age) const;
+  /// Whether the version stays at its turn in `ranking`, and live files are evicted in its place; see lone_past.h.
+  bool is_lone(const Ranking& ranking, const PastAge& age) const;
+  bool evict_for(Shortage& shortage);
+  bool drop_steps(std::int64_t now_ns);
   bool drop_for_room(std::int64_t now_ns);
+  void note_paid(std::uint64_t bytes);
+  /// Call it for an entry that has got another size.
+  void rank_anew(const PastAge& age);
   bool is_index_due(std::int64_t now_ns) const;
   bool is_ancestor(const PastAge& age, const fs::PastVersion& record) const;
   bool is_still_needed(const PastAge& age, const fs::PastVersion& record) const;
@@ -263,17 +284,27 @@ class History {
   std::vector<std::string> obstacles_;              // at the beginning of the last purge, unless it has succeeded
   BlockPurges block_purges_ = table_.block_purges();
   std::uint64_t full_room_ = 0, room_ = 0;
+  bool is_tight_ = false;            // see PastRoom
   std::uint64_t spare_bytes_ = 0;    // of the disk, beyond its margin
   std::uint64_t awaited_bytes_ = 0;  // of the versions that this adoption keeps, and whose blocks are not here
   PastRoom others_room_;
   bool is_other_full_ = false;
   Shortage own_shortage_, others_shortage_;
+  struct {
+    std::uint64_t block_bytes = UINT64_MAX, own_bytes = UINT64_MAX;
+    PastOwner bearer;
+  } measured_;  // by the last measure_shortages()
+  std::uint64_t unfollowed_bytes_ = 0;  // that a tight bearer has given up, and this history has not
+  LonePast lone_;
+  bool has_no_copies_ = false, keeps_lone_ = false, has_obeyed_ = false;
+  bool takes_all_for_steps_ = false, ignores_lone_past_ = false;
   PastOwners owners_;
   Lending lending_;
   Terms terms_;
   std::uint64_t epoch_ = 0;
   std::int64_t limit_changes_ = 0;
   Ranking by_size_{Ranking::Of::kAll}, by_blocks_{Ranking::Of::kBlocks}, by_records_{Ranking::Of::kRecords};
+  Ranking by_steps_{Ranking::Of::kSteps};
   struct {
     std::uint64_t bytes = 0;
     std::int64_t versions = 0, since_ns = 0;
@@ -283,8 +314,7 @@ class History {
   std::uint64_t indexed_bytes_ = 0;  // of all records since the start
   std::uint64_t oldest_ = 0;         // no lower stamp is there
   std::size_t work_ = 0;             // of the present trim()
-  std::uint64_t freed_bytes_ = 0;  // since freed_ns_: the disk may not show them yet
-  std::int64_t freed_ns_ = 0;
+  PendingRoom pending_;
   std::set<Bytes> released_;
   BeforeDrop before_drop_;
 };

@@ -2,6 +2,7 @@
 // *bearer* has room: the roomiest of its owners in reach, or else this host. Does no I/O, and has no clock.
 #pragma once
 
+#include <algorithm>
 #include <set>
 #include <vector>
 
@@ -27,6 +28,12 @@ class PastOwners {
 
   const PastOwner& own() const { return own_; }
   bool roams() const { return roams_; }
+  /// Whether this host roams, and no near host is in reach.
+  bool is_offline() const { return roams_ && std::ranges::none_of(others_, &PastOwner::is_up); }
+  /// Whether the disk of another near host in reach is tight.
+  bool is_other_tight() const {
+    return std::ranges::any_of(others_, [](const PastOwner& one) { return one.is_up && one.room.is_tight(); });
+  }
   /// Returns the hosts with more room than this one, the roomiest first; for a roaming host, all near ones.
   std::vector<PastOwner> roomier() const;
   /// Returns the greatest of each number among the near hosts, in reach or not.

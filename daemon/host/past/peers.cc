@@ -13,6 +13,11 @@ PastRoom room_in(const fs::PastQuestion& told) {
 
 bool is_much_the_same(const PastRoom& a, const PastRoom& b) {
   const auto is_close = [](std::uint64_t x, std::uint64_t y) { return std::max(x, y) - std::min(x, y) <= x / 16; };
+  // On a tight disk, the other histories must follow each version that this one gives up.
+  constexpr std::uint64_t kTightBytes = 64 << 20;
+  const bool has_moved =
+      a.block_bytes != b.block_bytes || std::max(a.bytes, b.bytes) - std::min(a.bytes, b.bytes) > kTightBytes;
+  if (a.is_tight() != b.is_tight() || (a.is_tight() && has_moved)) return false;
   // The shortage of a large disk changes its room by less than that, and may decide which host has the most.
   return is_close(a.bytes, b.bytes) && is_close(a.full_bytes, b.full_bytes) && is_close(a.block_bytes, b.block_bytes) &&
          (a.bytes < a.block_bytes) == (b.bytes < b.block_bytes) && a.term == b.term;

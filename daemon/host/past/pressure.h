@@ -1,6 +1,7 @@
 // Decides when a history must drop versions, and which go first. Does no I/O, and has no clock.
 #pragma once
 
+#include <algorithm>
 #include <set>
 
 #include "daemon/host/past/table.h"
@@ -8,10 +9,12 @@
 namespace kinfs::daemon {
 
 struct PastRoom {
-  std::uint64_t bytes = UINT64_MAX;
-  std::uint64_t full_bytes = UINT64_MAX;  // if the disk were not nearly full
+  std::uint64_t bytes = UINT64_MAX;       // that the disk can spare, with those that the history has
+  std::uint64_t full_bytes = UINT64_MAX;  // the limit that a person has set, or else the size of the disk
   std::uint64_t block_bytes = 0;          // that the large versions of this history have, wherever they lie
   std::int64_t term = 0;                  // see PastQuestion
+  /// Whether the disk lets the history grow by less than a tenth of `full_bytes`.
+  bool is_tight() const { return bytes < full_bytes && bytes - std::min(bytes, block_bytes) < full_bytes / 10; }
   fs::PastQuestion as_question() const {
     return {.verb = fs::PastQuestion::Verb::kRoom,
             .room_bytes = bytes,
@@ -25,28 +28,51 @@ struct PastRoom {
 /// kinfs meanwhile, and step by step while the disk refuses blocks for long.
 class Shortage {
  public:
-  /// `past_bytes` is the size of the history. `stored_bytes` grows with all that the store takes.
-  void measure(const PastRoom& room, std::uint64_t past_bytes, std::uint64_t stored_bytes, bool is_full,
+  /// `past_bytes` is the size of the history. `new_bytes` were written to kinfs since the last call.
+  void measure(const PastRoom& room, std::uint64_t past_bytes, std::uint64_t new_bytes, bool is_full,
                std::int64_t now_ns);
   bool must_shrink(std::uint64_t past_bytes) const {
     return past_bytes > room_.full_bytes || must_give_way(past_bytes);
   }
   bool must_give_way(std::uint64_t past_bytes) const { return past_bytes > room_.bytes && owed_bytes_ > 0; }
+  std::uint64_t owed_bytes() const { return owed_bytes_; }
   void freed(std::uint64_t bytes) { owed_bytes_ -= std::min(owed_bytes_, bytes); }
 
  private:
   PastRoom room_;
-  std::uint64_t owed_bytes_ = 0, stored_bytes_ = UINT64_MAX;
+  std::uint64_t owed_bytes_ = 0;
   std::uint64_t unpaid_bytes_ = 0;  // were owed when the history had nothing to give
   std::optional<std::int64_t> full_since_ns_;
+};
+
+/// The room that a history has given up, and that the disk does not show yet. Without it, a short disk would have the
+/// history pay again and again for the same bytes.
+class PendingRoom {
+ public:
+  void dropped(std::uint64_t record_bytes, std::uint64_t block_bytes, std::int64_t now_ns);
+  /// The store has erased at most so many bytes of blocks.
+  void erased(std::uint64_t bytes, std::int64_t now_ns);
+  /// Blocks count for ten minutes at most, since another file or an absent member may need them.
+  std::uint64_t bytes_at(std::int64_t now_ns);
+
+ private:
+  struct Sum {
+    std::uint64_t bytes = 0;
+    std::int64_t since_ns = 0;  // when the first of them were added
+    void add(std::uint64_t more_bytes, std::int64_t now_ns);
+    /// Returns the bytes, and forgets them all once the first ones are older than `time_ns`.
+    std::uint64_t within(std::int64_t time_ns, std::int64_t now_ns);
+  };
+  Sum records_, blocks_;  // dropped
+  Sum erased_;            // blocks that wait for the next sync
 };
 
 /// Orders the records by their cost: the size times the age. A step between two states costs more, and a gap less.
 /// It has only the first ones in memory, and is filled only while the history is under pressure.
 class Ranking {
  public:
-  /// The bytes that have a cost.
-  enum class Of : std::uint8_t { kAll, kBlocks, kRecords };
+  /// The bytes that have a cost. kSteps: all bytes of the steps between two states.
+  enum class Of : std::uint8_t { kAll, kBlocks, kRecords, kSteps };
   explicit Ranking(Of of) : of_(of) {}
 
   /// Has all entries added again, also those that were taken and have stayed.

@@ -4,6 +4,7 @@
 
 #include "cluster/core/planted_bug.h"
 #include "daemon/base/status.h"
+#include "daemon/host/copies/words.h"
 #include "daemon/host/past/removals.h"
 #include "daemon/host/past/return_log.h"
 #include "fs/format/fields.h"
@@ -276,7 +277,27 @@ std::set<NodeId> PastService::look_at_members() {
 }
 
 void pass_on_released(History& history, cluster::Node& node) {
-  if (const auto files = history.take_released(); !files.empty()) node.past_released(files, history.is_disk_short());
+  const bool is_urgent = history.take_has_obeyed() || history.is_disk_short();
+  if (const auto files = history.take_released(); !files.empty()) node.past_released(files, is_urgent);
+}
+
+bool PastService::are_near_hosts_whole() const {
+  const auto words = stored_words(store_);
+  return std::ranges::all_of(peers_.near_hosts(), [&](const PastOwner& host) {
+    const auto one = std::ranges::find(words, host.id, &Witness::node);
+    return one != words.end() && one->word.has_blocks && one->word.missing.empty() && one->word.damaged.empty();
+  });
+}
+
+/// If a near host may lack files, the copies here may be the last ones. Then they stay, and so does the lone past.
+void PastService::pass_on_duty() {
+  auto duty = history_.duty();
+  auto& lone = history_.lone_past();
+  if (lone.is_unmet() && !node_.room().is_evicting) history_.note_no_copies();
+  const auto bytes = lone.take_evictions();
+  if (history_.owners().is_offline()) duty.offline_bytes = bytes != 0 && are_near_hosts_whole() ? bytes : 0;
+  lone.asked(duty.offline_bytes);
+  node_.set_past_duty(std::move(duty), history_.take_lent_files());
 }
 
 void PastService::tick() {
@@ -286,7 +307,7 @@ void PastService::tick() {
   is_trimming_ = history_.trim(env_.wall_ns());
   look_at_others();
   pass_on_released(history_, node_);
-  node_.set_past_duty(history_.duty(), history_.take_lent_files());
+  pass_on_duty();
   history_.update_mass_changes(std::bind_front(&PastService::way_to, this), env_.wall_ns());
   if (std::exchange(may_lack_orders_, false))
     spawn(fetch_orders(), [this](const Result<Bytes>& done) { may_lack_orders_ |= !done; });

@@ -45,6 +45,9 @@ class PastService : public Service {
   void look_at_others();
   std::set<NodeId> look_at_members();
   bool all_shed() const;
+  /// Whether each near host has said last that it has all of its files whole.
+  bool are_near_hosts_whole() const;
+  void pass_on_duty();
   bool may_send() const { return node_.format_level() >= FormatLevel::kComplete; }
   PastRoom room_for_others() const;
   std::int64_t term() const;

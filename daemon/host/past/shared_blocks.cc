@@ -109,7 +109,7 @@ bool History::discount_succeeded() {
   Batch batch;
   table_.set_block_bytes(*age, bytes, &batch);
   age->block_bytes = bytes;
-  return table_.commit(batch).map([&] { by_size_.changed(*age), by_blocks_.changed(*age); }).has_value();
+  return table_.commit(batch).map([&] { rank_anew(*age); }).has_value();
 }
 
 /// Blocks that are live again take none of the history's room.

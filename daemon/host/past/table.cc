@@ -303,6 +303,22 @@ void PastTable::add(PastAge age, const fs::PastVersion& record, Batch* batch) {
   sums_.versions += age.is_gap ? 0 : 1;
   sums_.record_bytes += age.record_bytes;
   count_blocks(age.stamp, 0, age.block_bytes);
+  count_step(age, 0, age.bytes());
+}
+
+void PastTable::count_step(const PastAge& age, std::uint64_t before, std::uint64_t after) {
+  if (age.may_be_thinned && age.stamp < sums_.steps_counted_until)
+    sums_.step_bytes += after - std::min(sums_.step_bytes, before);
+}
+
+bool PastTable::count_some_steps() {
+  if (sums_.steps_counted_until > sums_.last_stamp) return false;
+  const auto page = ages_from(sums_.steps_counted_until);
+  if (!page) return false;
+  stored_.steps_counted_until = sums_.steps_counted_until = 1 + (page->empty() ? sums_.last_stamp : page->back().stamp);
+  for (const auto& age : *page) count_step(age, 0, age.bytes());
+  stored_.step_bytes = sums_.step_bytes;
+  return true;
 }
 
 void PastTable::count_blocks(std::uint64_t stamp, std::uint64_t before, std::uint64_t after) {
@@ -320,6 +336,7 @@ void PastTable::drop(const PastAge& age, const std::optional<BlockTree>& tree, B
   sums_.versions -= std::min<std::uint64_t>(sums_.versions, age.is_gap ? 0 : 1);
   sums_.record_bytes -= std::min(sums_.record_bytes, age.record_bytes);
   count_blocks(age.stamp, age.block_bytes, 0);
+  count_step(age, age.bytes(), 0);
 }
 
 void PastTable::leave_gap(const PastAge& age, const std::optional<BlockTree>& tree, const fs::PastVersion& gap,
@@ -363,6 +380,7 @@ Result<void> PastTable::add_former_stamps(const fs::NamePlace& place, std::uint6
 }
 
 void PastTable::set_block_bytes(PastAge age, std::uint64_t bytes, Batch* batch) {
+  count_step(age, age.block_bytes, bytes);
   count_blocks(age.stamp, std::exchange(age.block_bytes, bytes), bytes);
   batch->put_past.emplace_back(with_stamp("a", age.stamp), fs::pack(age));
 }

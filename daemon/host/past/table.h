@@ -76,6 +76,8 @@ struct PastSums {
   std::int64_t known_since_ns = 0;                  // each version that went later has a record; 0: not begun
   std::int64_t lost_until_ns = 0;                   // the last version that was dropped for want of room went then
   bool owes_purge = false;                          // the store's files may hold forgotten bytes
+  /// The size of the steps before a stamp; see PastTable::count_some_steps(). These two are not stored.
+  std::uint64_t step_bytes = 0, steps_counted_until = 0;
   static constexpr int kFirstFields = 7;
   std::uint64_t bytes() const { return record_bytes + block_bytes; }
   static auto fields(auto& v) {
@@ -129,6 +131,9 @@ class PastTable {
   };
   const Lent& lent() const { return lent_; }
   void set_lent(Lent lent) { lent_ = lent; }
+  /// Adds some thousand entries to PastSums::step_bytes, which follows their changes from then on. Returns false if all
+  /// are counted, or the next ones cannot be read. The sums must be committed.
+  bool count_some_steps();
   /// Makes the next part of the backlog known to the other calls. `keeps` completes an entry, or has it dropped.
   Result<void> index_some(const std::function<bool(PastArrival&)>& keeps);
   /// Does nothing unless the store has lost entries (kLossKey). Then it withdraws PastSums::known_since_ns, makes lost
@@ -152,6 +157,7 @@ class PastTable {
   /// Takes the place, the blocks, the flag and the bytes in the journal from `age`, and fills in the rest.
   void add(PastAge age, const fs::PastVersion& record, Batch* batch);
   void count_blocks(std::uint64_t stamp, std::uint64_t before, std::uint64_t after);
+  void count_step(const PastAge& age, std::uint64_t before, std::uint64_t after);
   void index_one(const Bytes& key, std::size_t bytes, PastArrival arrival, Batch* batch);
   void mend_arrival(const Bytes& key, std::size_t bytes, PastArrival arrival, Batch* batch);
   void mend_version(ByteView key, ByteView value, Batch* batch);

@@ -11,13 +11,14 @@ namespace {
 
 constexpr int kIndexSteps = 8;
 constexpr std::uint64_t kMostBacklog = 8192;  // a question waits until these are indexed
-constexpr std::int64_t kFreedAfterNs = 5 * fs::kSecondNs;
 
 /// Returns the space that the history leaves free: the store's reserve, and some seconds of fast writing.
 std::uint64_t free_margin(std::uint64_t disk_bytes) {
   constexpr std::uint64_t kLeast = 384 << 20, kMost = 4ULL << 30;
   return std::min(std::clamp(disk_bytes / 20, kLeast, kMost), disk_bytes / 4 * 3);
 }
+
+std::uint64_t beyond(std::uint64_t bytes, std::uint64_t mark) { return bytes - std::min(bytes, mark); }
 
 std::int64_t end_of(const fs::PastVersion& record) {
   return record.received_ns == 0 ? record.went_ns : std::min(record.went_ns, record.received_ns);
@@ -29,30 +30,52 @@ bool is_older(const PastAge& age, std::int64_t time_ns) { return static_cast<std
 
 void History::measure_room(std::int64_t now_ns) {
   const auto disk = store_.usage();
-  const auto mib = table_.sums().limits.room_mib;
-  full_room_ = mib == fs::HistoryLimits::kTenthOfDisk ? disk.total_bytes / 10 : static_cast<std::uint64_t>(mib) << 20;
-  if (std::abs(now_ns - freed_ns_) > kFreedAfterNs) freed_ns_ = now_ns, freed_bytes_ = 0;
   const auto& sums = table_.sums();
+  full_room_ = has_set_limit() ? static_cast<std::uint64_t>(sums.limits.room_mib) << 20 : disk.total_bytes;
+  const auto pending_bytes = pending_.bytes_at(now_ns);
   const auto margin = free_margin(disk.total_bytes);
+  // The history of a roaming host counts blocks that only the near hosts have, so it may exceed its disk.
+  const auto most = owners_.roams() && !has_set_limit() ? UINT64_MAX : full_room_;
   const auto room_for = [&](std::uint64_t bytes, std::uint64_t left_free) {
-    const auto without_them = disk.free_bytes + bytes + table_.backlog().bytes + freed_bytes_;
-    return std::min(full_room_, without_them - std::min(without_them, left_free));
+    const auto without_them = disk.free_bytes + bytes + table_.backlog().bytes + pending_bytes;
+    return std::min(most, without_them - std::min(without_them, left_free));
   };
   room_ = room_for(sums.bytes(), margin);
+  is_tight_ = disk.free_bytes < margin || PastRoom{room_, full_room_, sums.bytes()}.is_tight();
   spare_bytes_ = disk.free_bytes - std::min(disk.free_bytes, margin);
   owners_.set_own({room_, full_room_, sums.block_bytes}, disk.full);
   measure_lending(disk.free_bytes, margin);
-  const auto own_bytes = bears_all() ? sums.bytes() : sums.record_bytes;
-  const auto own_room = bears_all() ? room_ : room_for(own_bytes, shedding_margin(margin));
-  own_shortage_.measure({own_room, full_room_}, own_bytes, disk.block_bytes + indexed_bytes_, disk.full, now_ns);
-  const auto bearer = weakest_bearer();
-  others_shortage_.measure(bearer.room, sums.block_bytes, disk.block_bytes, bearer.is_full, now_ns);
+  const auto own_room = bears_all() ? room_ : room_for(sums.record_bytes, shedding_margin(margin));
+  measure_shortages(disk, {own_room, full_room_}, now_ns);
+  // With a near host in reach, the node evicts by itself long before its disk is full.
+  has_no_copies_ &= owners_.is_offline();
+  keeps_lone_ = owners_.roams() && !ignores_lone_past_ && !(owners_.is_offline() ? has_no_copies_ : disk.full);
+  const bool is_over = !keeps_lone_ || (!owners_.is_offline() && spare_bytes_ != 0);
+  if (is_over && lone_.end_keeping()) by_blocks_.restart(now_ns), by_records_.restart(now_ns);
 }
 
-/// A limit that a person has set holds for the history, and the tenth only for the disk.
+void History::measure_shortages(const StoreUsage& disk, const PastRoom& own, std::int64_t now_ns) {
+  const auto& sums = table_.sums();
+  const auto bearer = weakest_bearer();
+  const auto last = std::exchange(measured_, {disk.block_bytes, disk.block_bytes + indexed_bytes_, bearer});
+  const auto own_bytes = bears_all() ? sums.bytes() : sums.record_bytes;
+  own_shortage_.measure(own, own_bytes, beyond(measured_.own_bytes, last.own_bytes), disk.full, now_ns);
+  // A host without room does not get the new files. But the versions that the bearer gives up for these free nothing
+  // until this history has dropped them too.
+  const bool follows = bearer.id == last.bearer.id && bearer.id != owners_.own().id;
+  const auto given_up = follows ? beyond(last.bearer.room.block_bytes, bearer.room.block_bytes) : 0;
+  const auto new_bytes = beyond(disk.block_bytes, last.block_bytes) + given_up;
+  // The room of the bearer counts only its own history. The other versions of this one are on its disk already.
+  const auto surplus = follows ? beyond(sums.block_bytes, bearer.room.block_bytes) : 0;
+  unfollowed_bytes_ = bearer.room.is_tight() ? std::min(unfollowed_bytes_ + given_up, surplus) : 0;
+  auto room = bearer.room;
+  if (room.bytes != 0) room.bytes += std::min(surplus - unfollowed_bytes_, beyond(room.full_bytes, room.bytes));
+  others_shortage_.measure(room, sums.block_bytes, new_bytes, bearer.is_full, now_ns);
+}
+
+/// A limit that a person has set holds for the history, and the size of the disk only for the blocks on it.
 std::uint64_t History::total_room() const {
-  const bool is_own = !owners_.has_layout() || table_.sums().limits.room_mib != fs::HistoryLimits::kTenthOfDisk;
-  return is_own ? full_room_ : std::max(full_room_, owners_.greatest().full_bytes);
+  return !owners_.has_layout() || has_set_limit() ? full_room_ : std::max(full_room_, owners_.greatest().full_bytes);
 }
 
 std::uint64_t History::block_room() const {
@@ -91,11 +114,48 @@ bool History::is_borne(const PastAge& age) const {
          lacks_root(age.place, age.stamp);
 }
 
+/// An eviction here frees nothing on the disk of another bearer.
+bool History::is_lone(const Ranking& ranking, const PastAge& age) const {
+  const bool is_for_own_disk =
+      (&ranking == &by_records_ && table_.sums().record_bytes <= full_room_) ||
+      (&ranking == &by_blocks_ && owners_.is_offline() && table_.sums().block_bytes <= block_room());
+  if (!keeps_lone_ || !is_for_own_disk || age.is_gap || lone_.is_sent(age.stamp)) return false;
+  const auto record = table_.version(age.place, age.stamp);
+  return record && record->version.dot.node == owners_.own().id;
+}
+
+bool History::evict_for(Shortage& shortage) {
+  const auto bytes = lone_.evict(shortage.owed_bytes());
+  pending_.dropped(0, bytes, trimmed_ns_);
+  note_paid(bytes);
+  return bytes != 0;
+}
+
+void History::note_paid(std::uint64_t bytes) {
+  own_shortage_.freed(bytes);
+  others_shortage_.freed(bytes);
+  unfollowed_bytes_ = beyond(unfollowed_bytes_, bytes);
+}
+
+void History::rank_anew(const PastAge& age) {
+  for (auto* ranking : {&by_size_, &by_blocks_, &by_records_, &by_steps_}) ranking->changed(age);
+}
+
+/// The steps are counted only once the history is large enough for them to matter.
+bool History::drop_steps(std::int64_t now_ns) {
+  const auto& sums = table_.sums();
+  if (sums.bytes() <= step_room()) return false;
+  if (!table_.count_some_steps()) return sums.step_bytes > step_room() && drop_costliest(by_steps_, now_ns);
+  work_ += kTrimSteps / 4;
+  return true;
+}
+
 bool History::drop_for_room(std::int64_t now_ns) {
   constexpr std::int64_t kLeastRestNs = 5 * fs::kSecondNs, kRestPerVersionNs = 10 * fs::kMillisecondNs;
   const auto& sums = table_.sums();
   if (sums.bytes() > total_room() || (own_shortage_.must_shrink(sums.bytes()) && bears_all()))
     return drop_costliest(by_size_, now_ns);
+  if (evict_for(own_shortage_) || (owners_.is_offline() && evict_for(others_shortage_))) return true;
   const bool exceeds = sums.block_bytes > block_room();
   const bool has_rested = std::abs(now_ns - borne_.since_ns) > kLeastRestNs + kRestPerVersionNs * borne_.versions;
   if (borne_.versions != 0 && (exceeds || has_rested)) {
@@ -111,10 +171,10 @@ bool History::drop_for_room(std::int64_t now_ns) {
 bool History::is_index_due(std::int64_t now_ns) const {
   const auto& [entries, bytes, block_bytes] = table_.backlog();
   const auto& sums = table_.sums();
-  return entries != 0 &&
-         (std::abs(now_ns - appended_ns_) > fs::kSecondNs || entries >= kMostBacklog || sums.limits.days == 0 ||
-          (bears_all() ? sums.bytes() + bytes : sums.record_bytes + bytes - block_bytes) > room_ ||
-          sums.block_bytes + block_bytes > block_room());
+  return entries != 0 && (std::abs(now_ns - appended_ns_) > fs::kSecondNs || entries >= kMostBacklog ||
+                          sums.limits.days == 0 || bytes > step_room() / 2 ||
+                          (bears_all() ? sums.bytes() + bytes : sums.record_bytes + bytes - block_bytes) > room_ ||
+                          sums.block_bytes + block_bytes > block_room());
 }
 
 bool History::trim(std::int64_t wall_ns) {
@@ -135,7 +195,8 @@ bool History::trim(std::int64_t wall_ns) {
   }
   purge();
   const auto step = [&] {
-    return discount_revived() || discount_succeeded() || drop_oldest(now_ns) || drop_for_room(now_ns) || lend_oldest();
+    return discount_revived() || discount_succeeded() || drop_oldest(now_ns) || drop_steps(now_ns) ||
+           drop_for_room(now_ns) || lend_oldest();
   };
   for (work_ = 0; work_ < kTrimSteps && step();) ++work_;
   return work_ >= kTrimSteps || pages == kIndexSteps || has_orders_left;
@@ -145,6 +206,7 @@ Result<void> History::drop(const PastAge& age, const std::optional<BlockTree>& t
   table_.drop(age, tree, &batch);
   if (tree) released_.insert(tree->file_id);
   lending_.refused.erase(age.stamp);
+  lone_.dropped(age.stamp);
   return table_.commit(batch);
 }
 
@@ -199,7 +261,7 @@ bool History::drop_oldest(std::int64_t now_ns) {
   if (record && !is_off() && is_still_needed(*age, *record)) return renew(*age, *record, now_ns).has_value();
   if (record && before_drop_ && !before_drop_(age->place.first, *record)) return false;
   if (record && !is_off()) sums.known_since_ns = std::max(sums.known_since_ns, end_of(*record));
-  freed_bytes_ += age->bytes();
+  pending_.dropped(age->record_bytes, age->block_bytes, now_ns);
   return drop(*age, record ? record->version.tree : std::nullopt, {}).has_value();
 }
 
@@ -213,11 +275,15 @@ bool History::drop_costliest(Ranking& ranking, std::int64_t now_ns) {
   const auto stays = [&](const PastAge& one) { return &ranking == &by_blocks_ && is_borne(one); };
   if (stays(*age)) {
     if (borne_.versions++ == 0) borne_.since_ns = now_ns;
-    borne_.bytes += age->block_bytes;
+    if (!owners_.is_offline()) borne_.bytes += age->block_bytes;  // else this disk is short all the same
+    return true;
+  }
+  if (is_lone(ranking, *age)) {
+    lone_.keep(age->stamp, age->bytes());
     return true;
   }
   // The last version of a removed file counts all blocks that it shares, but would free few of them.
-  if (auto earlier = sharer_of(*age, now_ns); earlier && !stays(*earlier))
+  if (auto earlier = sharer_of(*age, now_ns); earlier && !stays(*earlier) && !is_lone(ranking, *earlier))
     ranking.add(std::exchange(*age, std::move(*earlier)));
   const auto record = table_.version(age->place, age->stamp).value_or(fs::PastVersion{.went_ns = age->went_ns});
   if (!age->is_protected_at(now_ns) && !age->is_gap && is_ancestor(*age, record))
@@ -228,10 +294,7 @@ bool History::drop_costliest(Ranking& ranking, std::int64_t now_ns) {
     ranking.add(*age);
     return false;
   }
-  const auto freed = before - std::min(before, sums.bytes());
-  freed_bytes_ += freed;
-  own_shortage_.freed(freed);
-  others_shortage_.freed(freed);
+  note_paid(beyond(before, sums.bytes()));
   return true;
 }
 
@@ -243,6 +306,7 @@ Result<void> History::lose(const PastAge& age, const fs::PastVersion& record) {
 Result<void> History::drop_content(const PastAge& age, fs::PastVersion record) {
   Batch batch;
   const auto tree = record.version.tree;
+  const auto before = table_.sums();
   std::vector<PastAge> changed;
   for (const auto& [earlier, bytes] : tree ? heirs_of(age, *tree) : std::vector<Inheritance>()) {
     table_.set_block_bytes(earlier, bytes, &batch);
@@ -258,9 +322,13 @@ Result<void> History::drop_content(const PastAge& age, fs::PastVersion record) {
   }
   if (tree) released_.insert(tree->file_id);
   lending_.refused.erase(age.stamp);
+  lone_.dropped(age.stamp);
   return table_.commit(batch).map([&] {
+    const auto& sums = table_.sums();
+    pending_.dropped(beyond(before.record_bytes, sums.record_bytes), beyond(before.block_bytes, sums.block_bytes),
+                     trimmed_ns_);
     if (const auto gap = table_.age_of(age.stamp)) changed.push_back(*gap);
-    for (const auto& one : changed) by_size_.changed(one), by_blocks_.changed(one), by_records_.changed(one);
+    for (const auto& one : changed) rank_anew(one);
   });
 }
 

@@ -231,7 +231,8 @@ TEST_F(HistoryTest, TheVersionBeforeAWipeOutlastsTheSteps) {
   EXPECT_LT(kept.size(), 100U);
   EXPECT_EQ(std::ranges::count(kept, work.event.sequence), 1);
   EXPECT_TRUE(history_->state().is_shortened);
-  EXPECT_TRUE(history_->versions({fs::root_directory(), ""}, 0, 1, /*with_gaps=*/true)->at(0).is_gap());
+  EXPECT_EQ(kept.at(0), 1U);  // the first two states of a run are no steps
+  EXPECT_TRUE(history_->versions({fs::root_directory(), ""}, 0, 3, /*with_gaps=*/true)->at(2).is_gap());
 }
 
 TEST_F(HistoryTest, TheAncestorOutlastsACutOfWeeksAndItsConflict) {

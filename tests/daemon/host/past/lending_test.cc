@@ -12,7 +12,7 @@
 namespace kinfs::sim {
 namespace {
 
-constexpr std::uint64_t kSmallDisk = 32 << 20;  // its history has 3.2 MiB, and always keeps 100 KiB
+constexpr std::uint64_t kSmallDisk = 32 << 20;  // it sheds below 18 MiB, and its history always keeps 128 KiB
 constexpr std::uint64_t kFilmBytes = 500'000;
 
 struct Household {
@@ -102,12 +102,15 @@ TEST(UnequalDisks, AFullHostShedsOnlyItsOwnCopiesOfTheHistory) {
   EXPECT_EQ(home.films_on(2), 4U);
 }
 
-TEST(UnequalDisks, ASmallDiskKeepsItsTenthAlsoAfterARestart) {
+TEST(UnequalDisks, ASmallDiskKeepsWhatItCanSpareAlsoAfterARestart) {
   Household home;
   home.world.set_disk(2, kSmallDisk);
   home.remove_films(10);
   home.wait(40);
-  EXPECT_EQ(home.films_on(2), 6U);
+  EXPECT_EQ(home.films_on(2), 10U);
+  home.world.leave_free(2, 17 << 20);
+  home.wait(40);
+  EXPECT_GE(home.world.usage(2).free_bytes, 18U << 20);
   EXPECT_TRUE(do_lines_rest(home.world));
   const auto before = home.world.counters().blocks_exchanged;
   home.world.crash(2, /*power_cut=*/false);
@@ -197,8 +200,8 @@ TEST(UnequalDisks, AShedVersionLeavesAGapOnceNoHostHasIt) {
 
 TEST(UnequalDisks, AServerThatLeavesNamesTheVersionsThatOnlyItHasRoomFor) {
   Household home(2);
-  home.world.set_disk(1, kSmallDisk);
-  home.remove_films(8);
+  home.world.leave_free(1, 200 << 20);
+  home.remove_films(2);
   home.wait(40);
   EXPECT_EQ(home.left_behind(), 2U);
   home.world.set_disk(1, 4ULL << 30, (4096ULL - 300) << 20);  // it neither sheds nor fetches
@@ -237,8 +240,14 @@ TEST(UnequalDisks, AHostDoesNotRelyOnOneWithFewerDays) {
 
 TEST(UnequalDisks, AnAdoptionEndsWhenTheHeirGetsFewerDays) {
   Household home(2);
-  home.remove_films(10);
-  home.world.set_disk(1, kSmallDisk);
+  for (const auto* name : {"a", "b", "c", "d", "e", "f"}) home.save(name);
+  for (const auto* name : {"a", "b", "c", "d", "e", "f"})
+    ASSERT_TRUE(run_to_end(home.world, home.mount.files().unlink(fs::kRootNode, name, {})));
+  // The shortage lasts for an adoption, but ends before the blocks may go.
+  home.world.leave_free(1, 200 << 20);
+  home.wait(4);
+  ASSERT_NE(home.history(1).table().lent().block_bytes, 0U);
+  home.world.leave_free(1, 300 << 20);
   home.wait(40);
   ASSERT_EQ(home.films_on(1), 6U);
   home.set_days(0, 7);

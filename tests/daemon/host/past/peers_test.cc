@@ -120,19 +120,19 @@ TEST(PastQuestions, AHostThatHasJustAnsweredIsAskedAgain) {
 TEST(PastRooms, AShortDiskTakesOnlyWhatLiveFilesNeed) {
   Shortage shortage;
   std::uint64_t past_mib = 1000;
-  const auto left_mib = [&](PastRoom room, std::uint64_t stored_mib, bool is_full, std::int64_t second) {
-    shortage.measure(room, past_mib << 20, stored_mib << 20, is_full, second * fs::kSecondNs);
+  const auto left_mib = [&](PastRoom room, std::uint64_t new_mib, bool is_full, std::int64_t second) {
+    shortage.measure(room, past_mib << 20, new_mib << 20, is_full, second * fs::kSecondNs);
     for (; shortage.must_shrink(past_mib << 20); --past_mib) shortage.freed(1 << 20);
     return past_mib;
   };
-  EXPECT_EQ(left_mib({0}, 5000, false, 0), 1000U);
-  EXPECT_EQ(left_mib({0}, 5100, false, 1), 900U);
-  EXPECT_EQ(left_mib({0}, 5000, true, 2), 900U);
-  EXPECT_EQ(left_mib({0}, 5000, true, 31), 900U);
-  EXPECT_EQ(left_mib({0}, 5000, true, 32), 644U);
-  EXPECT_EQ(left_mib({}, 9000, false, 99), 644U);
-  EXPECT_EQ(left_mib({0}, 99'000, false, 100), 16U);
-  EXPECT_EQ(left_mib({0, 1 << 20}, 99'000, false, 101), 1U);
+  EXPECT_EQ(left_mib({0}, 0, false, 0), 1000U);
+  EXPECT_EQ(left_mib({0}, 100, false, 1), 900U);
+  EXPECT_EQ(left_mib({0}, 0, true, 2), 900U);
+  EXPECT_EQ(left_mib({0}, 0, true, 31), 900U);
+  EXPECT_EQ(left_mib({0}, 0, true, 32), 644U);
+  EXPECT_EQ(left_mib({}, 4000, false, 99), 644U);
+  EXPECT_EQ(left_mib({0}, 90'000, false, 100), 16U);
+  EXPECT_EQ(left_mib({0, 1 << 20}, 0, false, 101), 1U);
 }
 
 }  // namespace
