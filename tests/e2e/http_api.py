@@ -194,6 +194,19 @@ class Api(http_lab.HttpTest):
             self.assertEqual((done.returncode, done.stdout), (4, b""))
             self.ask(1, "GET", quote(volume) + "/x", status=403)
 
+    def test_a_token_ends_with_its_volume(self):
+        self.lab.kinfs(1, "volume", "create", "draft").check_returncode()
+        own = new_token(self.lab, "--volume", "draft")
+        shared = new_token(self.lab, "--volume", "draft", "--volume", "kv")
+        refused = self.lab.kinfs(1, "volume", "remove", "draft")
+        self.assertEqual(refused.returncode, 4)
+        self.assertIn(b"kinfs token revoke", refused.stderr)
+        self.ask(1, "GET", "draft/none", status=404, token=own)
+        self.lab.kinfs(1, "token", "revoke", shared).check_returncode()
+        for verb in ("remove", "create"):
+            self.lab.kinfs(1, "volume", verb, "draft").check_returncode()
+        self.ask(1, "GET", "draft/none", status=401, token=own)
+
     def test_refusals_name_the_fault(self):
         other = self.ask(1, "PUT", "kv/other", b"x", status=204).context
         described = call(1, "GET", "/openapi.yaml").body.decode()

@@ -124,6 +124,24 @@ int token_list(const std::string& socket, const TokenOptions& options) {
   return kExitDone;
 }
 
+Result<void> revoke_tokens_of(const std::string& socket, const std::string& volume) {
+  auto table = read_tokens(socket);
+  if (!table) return pass(std::move(table));
+  auto& tokens = table->valid;
+  std::erase_if(tokens, [&](const ListedToken& one) { return std::ranges::count(one.token.volumes, volume) == 0; });
+  for (const auto& one : tokens) {
+    if (std::ranges::all_of(one.token.volumes, [&](const std::string& name) { return name == volume; })) continue;
+    return fail(Errc::kRefused, fmt::format("the token {0} opens volume {1} and others; give its program a new token, "
+                                            "and run `kinfs token revoke {0}` first",
+                                            printable(one.id), volume));
+  }
+  for (const auto& one : tokens) {
+    if (auto done = write_token(table->session, one.id, ""); !done) return pass(std::move(done));
+    complain(fmt::format("token {} is revoked, since it opened only this volume", printable(one.id)));
+  }
+  return {};
+}
+
 int token_revoke(const std::string& socket, const TokenOptions& options) {
   auto table = read_tokens(socket);
   if (!table) return give_up(table.error());

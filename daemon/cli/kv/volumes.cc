@@ -14,6 +14,7 @@
 #include "daemon/cli/common/user_mounts.h"
 #include "daemon/cli/common/volume_lookup.h"
 #include "daemon/cli/kv/keys.h"
+#include "daemon/cli/kv/tokens.h"
 #include "daemon/cli/kv/writes.h"
 #include "fs/mount/kept_ids.h"
 
@@ -129,6 +130,8 @@ Result<void> remove_named(Session& session, const VolumeOptions& options) {
   }
   const bool is_of_files = std::ranges::count(*with_files, options.name) != 0;
   if (auto done = is_of_files ? remove_for_files(session, options) : Result<void>(); !done) return done;
+  if (auto done = with_keys->empty() ? Result<void>() : revoke_tokens_of(options.socket, options.name); !done)
+    return done;
   for (const auto& one : *with_keys) {
     if (auto done = ask_volumes(session, {VolumesRequest::Change::kRemove, one.name, one.type}); !done)
       return pass(std::move(done));
