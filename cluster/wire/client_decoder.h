@@ -83,7 +83,11 @@ class ClientDecoder : public FieldDecoder {
         return BlockFound{needed_payload(), in.block_found().is_range()};
       case wire::Answer::kUsage: {
         const auto& usage = in.usage();
-        return StoreUsage{usage.total_bytes(), usage.free_bytes(), usage.rows_estimate(), usage.block_bytes()};
+        StoreUsage out{usage.total_bytes(), usage.free_bytes(), usage.rows_estimate(), usage.block_bytes()};
+        if (usage.has_room_for_rows()) out.room_for_rows = usage.room_for_rows();
+        if (usage.has_room_for_blocks()) out.room_for_blocks = usage.room_for_blocks();
+        out.others_have_room = usage.others_have_room();
+        return out;
       }
       case wire::Answer::kAdmin:
         return AdminAnswer{std::move(*in.mutable_admin()->mutable_json())};

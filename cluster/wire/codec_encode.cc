@@ -305,6 +305,9 @@ struct BodyWriter {
     usage->set_free_bytes(in.free_bytes);
     usage->set_rows_estimate(in.rows_estimate);
     usage->set_block_bytes(in.block_bytes);
+    if (in.room_for_rows != UINT64_MAX) usage->set_room_for_rows(in.room_for_rows);
+    if (in.room_for_blocks != UINT64_MAX) usage->set_room_for_blocks(in.room_for_blocks);
+    usage->set_others_have_room(in.others_have_room);
   }
   void operator()(wire::Answer* out, const Admitted& in) {
     out->mutable_admitted()->set_layout_number(in.layout_number);

@@ -193,6 +193,18 @@ Task<bool> Coherence::has_open_log(RowId database) {
   co_return false;
 }
 
+/// See "The Database Header" in SQLite's file format. SQLite locks another byte just before,
+/// which has brought the file up to date.
+Task<LockRange> Coherence::range_between_hosts(FilePtr file, LockRange range) {
+  constexpr std::size_t kWriteVersionAt = 18;
+  if (range.is_exclusive || !is_sqlite_shared_lock(range) || shared_.client.roams()) co_return range;
+  const auto content = file->content();
+  const auto read = co_await content->read(0, kWriteVersionAt + 1);
+  const auto header = read.value_or(Bytes());
+  range.is_exclusive = header.size() > kWriteVersionAt && header.starts_with("SQLite format 3") && header.back() == 2;
+  co_return range;
+}
+
 Task<Unit> Coherence::forget_row(RowId at) {
   shared_.rows.heard_of(at);
   const auto node = shared_.inodes.told(at, at.name);
@@ -236,7 +248,11 @@ Task<Result<Unit>> Coherence::before_release(FilePtr file, bool with_maps) {
   {
     const Use use(file);
     if (with_maps && kernel_ != nullptr && file->writers().keep_base()) co_await kernel_->drop_pages(file->node());
-    if (file->unpublished()) done = co_await publisher_.publish(file, false);
+    // A program that is killed loses its locks before its other files are closed.
+    for (const auto& log : files_.at(log_beside(file->at()))) {
+      if (done && log->unpublished()) done = co_await publisher_.publish(log, false);
+    }
+    if (done && file->unpublished()) done = co_await publisher_.publish(file, false);
   }
   files_.drop_if_idle(file);
   co_return done;

@@ -18,6 +18,12 @@ class AwaitedNotices {
   virtual Task<Unit> drop_name(StaleName name) = 0;
 };
 
+/// Whether `range` has the bytes that SQLite locks to read a database. In WAL mode it keeps them until it closes that.
+inline bool is_sqlite_shared_lock(const LockRange& range) {
+  constexpr std::uint64_t kPendingByte = 0x4000'0000, kLastSharedByte = kPendingByte + 511;
+  return range.first >= kPendingByte && range.last == kLastSharedByte;
+}
+
 class Coherence {
  public:
   Coherence(Shared& shared, OpenFiles& files, const NodeNumbers& numbers, FileLoader& loader, Publisher& publisher)
@@ -36,9 +42,12 @@ class Coherence {
   /// Whether `file` is a database whose write-ahead log is open here. That log fits no other version (publisher.h).
   /// Either may be linked. A row that cannot be read counts as absent: then no other host grants locks either.
   Task<bool> has_open_log(RowId database);
+  /// Returns the range that other hosts must leave free for a lock of `range`. That is an exclusive one for the lock
+  /// which SQLite holds while it uses a database in WAL mode: its users share memory, so they must be on one host.
+  Task<LockRange> range_between_hosts(FilePtr file, LockRange range);
   /// Publishes the file, moves it to its newest version, and has the kernel forget the older one.
   Task<Result<Unit>> after_locking(FilePtr file);
-  /// Publishes the file; `with_maps`: also what was written through shared maps.
+  /// Publishes the file and its write-ahead log; `with_maps`: also what was written through shared maps.
   Task<Result<Unit>> before_release(FilePtr file, bool with_maps);
 
  private:

@@ -83,6 +83,8 @@ Task<Result<Created>> Filesystem::try_create(std::uint64_t parent, std::string n
   auto directory = shared_.directory_of(parent);
   if (!directory) co_return pass(std::move(directory));
   const DirectoryId in = *directory;
+  const RowId at{in, name};
+  if (auto kept = co_await unread_.keep(at, caller); !kept) co_return pass(std::move(kept));
   if ((flags.exclusive || flags.append) && !shared_.rows.follows() && !shared_.rows.is_filling(in, caller.thread)) {
     auto made = co_await names_.make(parent, name, entry, caller, /*is_open=*/flags.write);
     if (made) {

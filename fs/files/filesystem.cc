@@ -108,6 +108,7 @@ void Filesystem::tick() {
   publisher_.tick();
   holder_.tick();
   links_.tick();
+  unread_.tick();
   follower_.tick();
   listings_.tick();
   uses_.tick();
@@ -153,7 +154,7 @@ Opened Filesystem::open_handle(const FilePtr& file, const OpenFlags& flags, cons
   handles_.emplace(out.handle, Handle{flags.write, file, flags.truncate, EventId{}, file->draft().losses().size()});
   if (flags.truncate) changed(out.handle);
   file->open(out.handle, flags, /*is_writer=*/flags.write && !forgets_writers_);
-  handles_[out.handle].opener = caller.thread;
+  handles_[out.handle].opener = caller;
   handles_[out.handle].opened_ms = file->used_ms();
   if (!flags.read) handles_[out.handle].blind_until_ms = file->used_ms() + kBlindMs;
   if (auto* inode = shared_.inodes.find(file->node()); inode != nullptr && file->shown()) {
@@ -235,8 +236,7 @@ Task<Result<Bytes>> Filesystem::read(std::uint64_t handle, std::uint64_t offset,
   (*file)->note_read();
   uses_.transferred(handle, size, /*is_write=*/false);
   handle_used(handle, **file);
-  if (auto& own = handles_.at(handle); std::exchange(own.awaits_read, false))
-    loader_.remember_read(**file, {.thread = own.opener});
+  if (auto& own = handles_.at(handle); std::exchange(own.awaits_read, false)) loader_.remember_read(**file, own.opener);
   const auto content = (*file)->content();
   co_return co_await content->read(offset, size);
 }
@@ -254,6 +254,11 @@ Task<Result<std::size_t>> Filesystem::write(std::uint64_t handle, std::uint64_t 
   };
   if (auto room = publisher_.check_backlog(); !room) co_return refuse(room.error());
   if (handles_.at(handle).has_lost()) co_return refuse(*file->draft().lost());  // it would write beside the hole
+  // The pages of a shared map come without a caller. Their bytes are written already, so they wait for room in memory.
+  if (caller.thread != 0) {
+    auto room = co_await room_.admit(file, (append ? file->size() : offset) + data.size(), data.size());
+    if (!room) co_return refuse(room.error());
+  }
   handles_.at(handle).has_written = true;
   co_await loader_.follow(file, /*has_lock=*/false);
   handle_used(handle, *file);
@@ -431,7 +436,7 @@ Task<Result<std::string>> Filesystem::readlink(std::uint64_t node) {
 /// A thread that opens, writes and closes at once is spared this. A shell closes its first descriptor before anything
 /// is written, and a child that has inherited one closes it as another thread.
 bool Filesystem::is_last_close(const Handle& handle, std::uint32_t thread) const {
-  return handle.has_written && !handle.was_flushed && (thread == 0 || thread == handle.opener) &&
+  return handle.has_written && !handle.was_flushed && (thread == 0 || thread == handle.opener.thread) &&
          shared_.env.mono_ms() - handle.opened_ms < kBriefOpenMs;
 }
 
@@ -535,6 +540,9 @@ Task<Result<Found>> Filesystem::link(std::uint64_t node, std::uint64_t parent, s
   auto directory = shared_.directory_of(parent);
   if (!directory) co_return pass(std::move(directory));
   RowId to{*directory, std::move(name)};
+  const auto* inode = shared_.inodes.find(node);
+  const auto source = inode != nullptr ? std::optional(inode->at) : std::nullopt;
+  if (auto kept = co_await unread_.keep(to, caller, source); !kept) co_return pass(std::move(kept));
   co_return co_await links_.link(node, std::move(to), caller);
 }
 
@@ -545,10 +553,10 @@ Task<Result<Unit>> Filesystem::unlink(std::uint64_t parent, std::string name, Ca
   co_return co_await links_.unlink(std::move(at), caller);
 }
 
-Task<Result<Unit>> Filesystem::rmdir(std::uint64_t parent, std::string name, UnlinkCheck may_unlink) {
+Task<Result<Unit>> Filesystem::rmdir(std::uint64_t parent, std::string name) {
   auto directory = shared_.directory_of(parent);
   if (!directory) co_return pass(std::move(directory));
-  co_return co_await names_.remove(*directory, std::move(name), /*is_directory=*/true, std::move(may_unlink));
+  co_return co_await names_.remove(*directory, std::move(name), /*is_directory=*/true);
 }
 
 Task<Result<Unit>> Filesystem::rename(std::uint64_t from, std::string name, std::uint64_t to, std::string new_name,
@@ -563,7 +571,14 @@ Task<Result<Unit>> Filesystem::rename(std::uint64_t from, std::string name, std:
     if (!is_done) co_return pass(std::move(is_done));
     if (*is_done) co_return Unit{};
   }
-  co_return co_await links_.rename(std::move(source), std::move(target), flags, caller);
+  Result<Unit> done = Unit{};
+  if (!flags.exchange) done = co_await unread_.keep(target, caller, source);
+  if (done) done = co_await links_.rename(source, target, flags, caller);
+  if (done && flags.exchange) {  // it ends one file and begins the next at once
+    (void)co_await unread_.keep(source, caller);
+    (void)co_await unread_.keep(target, caller);
+  }
+  co_return done;
 }
 
 Task<Result<std::vector<Listed>>> Filesystem::readdir(std::uint64_t handle, std::uint64_t cookie, std::size_t size,

@@ -12,6 +12,8 @@
 //   file_handles                      files that an NFS server asks for by their numbers
 //   follower                          changes that others make
 //   own_files                         files that each host has for itself
+//   unread_versions                   versions that a save by removal would destroy
+//   room_check                        refuses writes that a full disk could not keep
 //   reviver                           the puts of a restore
 //
 // Invariants:
@@ -54,6 +56,7 @@
 #include "fs/files/publisher.h"
 #include "fs/files/renames.h"
 #include "fs/files/reviver.h"
+#include "fs/files/room_check.h"
 #include "fs/files/shared.h"
 #include "fs/files/use_reporter.h"
 #include "fs/rows/row_sync.h"
@@ -101,7 +104,7 @@ class Filesystem {
   /// See Links for these four.
   Task<Result<Found>> link(std::uint64_t node, std::uint64_t parent, std::string name, Caller caller);
   Task<Result<Unit>> unlink(std::uint64_t parent, std::string name, Caller caller = {});
-  Task<Result<Unit>> rmdir(std::uint64_t parent, std::string name, UnlinkCheck may_unlink = {});
+  Task<Result<Unit>> rmdir(std::uint64_t parent, std::string name);
   Task<Result<Unit>> rename(std::uint64_t from, std::string name, std::uint64_t to, std::string new_name,
                             RenameFlags flags, Caller caller);
   /// Makes a file and opens it, or opens the one that has the name by now. This mount sees a new file at once, other
@@ -203,7 +206,7 @@ class Filesystem {
     std::uint64_t last = 0;  // Draft::changes after the last change through the handle
     /// Until then, the program cannot have read the file, and means to replace whatever it is by a truncation.
     std::int64_t blind_until_ms = 0;
-    std::uint32_t opener = 0;  // the thread
+    Caller opener = {};
     std::int64_t opened_ms = 0;
     bool has_written = false, was_flushed = false;
     bool awaits_read = false;  // ReadHistory is to hear of the first one
@@ -240,8 +243,10 @@ class Filesystem {
   Attributes attributes_{shared_, loader_};
   Lookup lookup_{shared_, files_, numbers_, loader_, attributes_};
   FileHandles by_handle_{shared_, files_, numbers_, lookup_, attributes_};
-  NameChanges names_{shared_, files_, numbers_, publisher_, lookup_, attributes_};
-  Renames renames_{shared_, files_, numbers_, holder_, publisher_, lookup_, names_, attributes_};
+  UnreadVersions unread_{shared_};
+  RoomCheck room_{shared_};
+  NameChanges names_{shared_, files_, numbers_, publisher_, lookup_, attributes_, unread_};
+  Renames renames_{shared_, files_, numbers_, holder_, publisher_, lookup_, names_, attributes_, unread_};
   Links links_{shared_, files_, lookup_, names_, renames_};
   Listings listings_{shared_, files_, numbers_, lookup_};
   LocalFolders local_folders_{shared_, lookup_, attributes_};

@@ -171,7 +171,7 @@ Task<Result<Unit>> Links::unlink(RowId name, Caller caller) {
   auto own = co_await own_name(name, caller);
   if (!own) co_return pass(std::move(own));
   auto done = co_await set_siblings_free(name);
-  if (done) done = co_await names_.remove(own->directory, own->name, /*is_directory=*/false);
+  if (done) done = co_await names_.remove(own->directory, own->name, /*is_directory=*/false, caller);
   co_await drop_unlinked();
   co_return done;
 }

@@ -109,7 +109,8 @@ Task<Result<LockVerdict>> Locks::take(Locked locked, LockWish wish) {
   // SQLite leaves its commits in the log if it sees another user of the database. A user on another host shares no
   // memory with it, does not know these commits, and would remove the log.
   const bool has_log = co_await coherence_.has_open_log(locked->file->at());
-  if (has_log) co_return LockVerdict::kNotShared;
+  const bool is_user = std::ranges::any_of(locked->table.ranges(), is_sqlite_shared_lock);
+  if (has_log && is_user) co_return LockVerdict::kNotShared;
   if (locked->is_reserved && is_sure(*locked) && locked->leased.size() < kMaxLockRanges / 4) {
     if (std::ranges::count(locked->leased, wish.range) == 0) locked->leased.push_back(wish.range);
     co_return LockVerdict::kGranted;
@@ -167,7 +168,7 @@ bool Locks::would_deadlock(const LockedFile& locked, const Lock& wish) const {
 
 Task<Result<LockOutcome>> Locks::contend(Locked locked, LockRequestPtr request) {
   const Lock lock = request->lock_;
-  const LockWish wish{lock.range, request->ticket_};
+  LockWish wish{lock.range, request->ticket_};
   const auto until_ms = shared_.env.mono_ms() + kUndecidedMs;
   while (!request->is_interrupted_) {
     auto turn = co_await locked->turn.lock();
@@ -180,6 +181,7 @@ Task<Result<LockOutcome>> Locks::contend(Locked locked, LockRequestPtr request) 
       Result<LockVerdict> verdict = LockVerdict::kGranted;
       if (!locked->table.covers(lock.range)) {
         request->has_asked_ = true;
+        if (!locked->is_reserved) wish.range = co_await coherence_.range_between_hosts(locked->file, lock.range);
         verdict = co_await take(locked, wish);
       }
       if (!verdict) co_return pass(std::move(verdict));

@@ -12,6 +12,8 @@
 #include "fs/format/audience.h"
 #include "fs/format/facts.h"
 #include "fs/format/keys.h"
+#include "fs/merge/choice.h"
+#include "fs/merge/parts.h"
 
 namespace kinfs::fs {
 namespace {
@@ -238,8 +240,7 @@ Task<Result<std::optional<Found>>> NameChanges::put_new(Located located, Entry e
   co_return *found;
 }
 
-Task<Result<PlaceState>> NameChanges::check_empty(DirectoryId id, std::string name, bool may_return,
-                                                  UnlinkCheck may_unlink) {
+Task<Result<PlaceState>> NameChanges::check_empty(DirectoryId id, std::string name, bool may_return) {
   if (!files_.created_in(id).empty()) co_return fail(Errc::kNotEmpty, name + " is not empty");
   auto inside = co_await shared_.rows.look_inside(id);
   if (!inside) co_return pass(std::move(inside));
@@ -248,10 +249,6 @@ Task<Result<PlaceState>> NameChanges::check_empty(DirectoryId id, std::string na
   if (!is_empty) co_return fail(Errc::kNotEmpty, name + " is not empty");
   if (inside->place.place.of_later_release) {
     co_return fail(Errc::kFormat, name + " was moved or removed by a later version of kinfs: upgrade this host");
-  }
-  if (may_unlink && !inside->own_files.empty()) {
-    auto cleared = co_await clear_own_files(shared_, id, inside->own_files, may_unlink);
-    if (!cleared) co_return pass(std::move(cleared));
   }
   if (!inside->unseen.empty()) co_await release_own_folders(shared_.rows, id, *inside);
   co_return std::move(inside->place);
@@ -276,8 +273,7 @@ Task<Result<bool>> NameChanges::bury(DirectoryId id, RowId at, PlaceState before
   }
 }
 
-Task<Result<Unit>> NameChanges::remove(DirectoryId directory, std::string name, bool is_directory,
-                                       UnlinkCheck may_unlink) {
+Task<Result<Unit>> NameChanges::remove(DirectoryId directory, std::string name, bool is_directory, Caller caller) {
   auto first = co_await lookup_.locate_told(directory, name);
   if (!first) co_return pass(std::move(first));
   const auto lock = co_await shared_.rows.lock(first->at);
@@ -311,13 +307,31 @@ Task<Result<Unit>> NameChanges::remove(DirectoryId directory, std::string name, 
       files_.detach(located->file);
       co_return Unit{};
     }
+    bool is_log_of_others = database_beside(located->at).has_value();
+    if (is_log_of_others) is_log_of_others = co_await is_unread_log(*located, caller);
+    if (is_log_of_others) {
+      co_await publisher_.log_ends(located->at);
+      co_return Unit{};
+    }
     meant = *shown;
-    auto removing =
-        is_directory ? remove_directory(std::move(*located), name, may_unlink) : remove_file(std::move(*located));
+    auto removing = is_directory ? remove_directory(std::move(*located), name) : remove_file(std::move(*located));
     auto done = co_await removing;
     if (!done) co_return pass(std::move(done));
     if (*done) co_return Unit{};
   }
+}
+
+/// SQLite closes its write-ahead log before it removes the name. Another host may have committed to that log since, and
+/// these commits are nowhere else.
+Task<bool> NameChanges::is_unread_log(Located what, Caller caller) {
+  const auto& log = *what.shown;
+  const auto is_own = [this](const Save& save) { return save.event.client == shared_.rows.own_client(); };
+  if (caller.thread == 0 || !log.plain || log.entry.size == 0 || std::ranges::any_of(log.facts.content, is_own))
+    co_return false;
+  const auto database = co_await publisher_.database_of(what.at);
+  if (!database.value_or(nullptr)) co_return false;
+  const auto seen = shared_.rows.history().seen_by(what.at, log.name, *what.row, log, caller);
+  co_return !seen || is_edited_since(log, seen->shown);
 }
 
 Task<Result<bool>> NameChanges::remove_name(DirectoryId directory, RowChange removal) {
@@ -343,9 +357,15 @@ bool NameChanges::has_gone_to(const Located& what, const RowId& to) const {
 Task<Result<bool>> NameChanges::remove_file(Located what) {
   FilePtr file = what.file;
   const auto node = numbers_.node_for(what.at, *what.row, *what.shown);
-  auto removing = remove_name(what.at.directory, removal(what));
+  const auto* chosen = chosen_beside(what.row->view, *what.shown, what.at.name);
+  auto removing = remove_name(what.at.directory, removal(what, chosen));
   auto removed = co_await removing;
+  if (!removed && removed.error().code == Errc::kNoSpace && chosen != nullptr) {  // a full disk takes only removals
+    auto only_removing = remove_name(what.at.directory, removal(what));
+    removed = co_await only_removing;
+  }
   if (!removed || !*removed) co_return removed;
+  unread_.removed(what);
   if (!file || !file->attached()) file = files_.find_at(node, what.at);  // opened meanwhile
   shared_.inodes.unbind(node);
   if (file) files_.detach(file);
@@ -369,10 +389,10 @@ Task<Result<Unit>> NameChanges::cover_file(Located what) {
   co_return Unit{};
 }
 
-Task<Result<bool>> NameChanges::remove_directory(Located located, std::string name, UnlinkCheck may_unlink) {
+Task<Result<bool>> NameChanges::remove_directory(Located located, std::string name) {
   if (located.shown->entry.unreadable) co_return fail(Errc::kFormat, name + " cannot be read");
   const DirectoryId id = located.shown->entry.directory_id;
-  auto place = co_await check_empty(id, name, /*may_return=*/true, may_unlink);
+  auto place = co_await check_empty(id, name, /*may_return=*/true);
   if (!place) co_return pass(std::move(place));
   const auto node = shared_.inodes.node_of(id);
   std::vector<Task<Result<bool>>> puts;

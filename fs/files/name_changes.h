@@ -13,6 +13,7 @@
 #include "fs/files/lookup.h"
 #include "fs/files/own_files.h"
 #include "fs/files/publisher.h"
+#include "fs/files/unread_versions.h"
 #include "fs/format/access.h"
 
 namespace kinfs::fs {
@@ -20,28 +21,26 @@ namespace kinfs::fs {
 class NameChanges {
  public:
   NameChanges(Shared& shared, OpenFiles& files, const NodeNumbers& numbers, Publisher& publisher, Lookup& lookup,
-              Attributes& attributes)
+              Attributes& attributes, UnreadVersions& unread)
       : shared_(shared),
         files_(files),
         numbers_(numbers),
         publisher_(publisher),
         lookup_(lookup),
-        attributes_(attributes) {}
+        attributes_(attributes),
+        unread_(unread) {}
 
   /// Makes a directory, or a file that is put at once. `is_open`: see Step. Fails with kExists.
   Task<Result<Found>> make(std::uint64_t parent, std::string name, Entry entry, Caller caller, bool is_open = false);
   /// Does the same with an entry that is complete.
   Task<Result<Found>> put_name(RowId at, Entry entry, Caller caller, bool is_open = false);
   /// unlink(2) and, with `is_directory`, rmdir(2). Fails with kNotFound, kNotEmpty, kIsDirectory or kNotDirectory.
-  /// With `may_unlink`, the own files of other hosts go with their directory.
-  Task<Result<Unit>> remove(DirectoryId directory, std::string name, bool is_directory, UnlinkCheck may_unlink = {});
+  Task<Result<Unit>> remove(DirectoryId directory, std::string name, bool is_directory, Caller caller = {});
 
   /// Returns what is known of the place of a directory that is to be removed. Fails with kNotEmpty, and calls it
   /// `name`, if there are names in it. `may_return`: has_only_returned_folders() is as good as empty. Names that this
   /// host does not show are no obstacle: they stay, and a mender brings the directory back for them.
-  /// With `may_unlink`, it removes those that are own files.
-  Task<Result<PlaceState>> check_empty(DirectoryId id, std::string name, bool may_return = false,
-                                       UnlinkCheck may_unlink = {});
+  Task<Result<PlaceState>> check_empty(DirectoryId id, std::string name, bool may_return = false);
   /// Notes that the directory at row `at` is gone. Returns false if others have removed, made or moved it since.
   Task<Result<bool>> bury(DirectoryId id, RowId at, PlaceState before);
   /// Puts the removal of a name. Returns false if others have changed its row.
@@ -53,9 +52,9 @@ class NameChanges {
   Task<Result<Unit>> give_rights(DirectoryId directory, Caller caller, Entry* entry);
 
  private:
-  RowChange removal(const Located& what) {
+  RowChange removal(const Located& what, const Shown* chosen = nullptr) {
     return shared_.rows.removal(what.row, what.at.name, *what.shown, std::nullopt,
-                                {.is_restored = shared_.restored_names.contains(what.at)});
+                                {.is_restored = shared_.restored_names.contains(what.at)}, chosen);
   }
   /// These return nullopt if others have changed the row of the name. Then nothing that was known of it holds.
   Task<Result<std::optional<Found>>> put_new(Located located, Entry entry, bool is_open = false);
@@ -79,8 +78,9 @@ class NameChanges {
                                   std::uint32_t thread);
   /// Returns whether `what` was removed; if not, others have changed its row.
   Task<Result<bool>> remove_file(Located what);
-  Task<Result<bool>> remove_directory(Located located, std::string name, UnlinkCheck may_unlink);
+  Task<Result<bool>> remove_directory(Located located, std::string name);
   Task<Result<Unit>> cover_file(Located what);
+  Task<bool> is_unread_log(Located what, Caller caller);
 
   Shared& shared_;
   OpenFiles& files_;
@@ -88,6 +88,7 @@ class NameChanges {
   Publisher& publisher_;
   Lookup& lookup_;
   Attributes& attributes_;
+  UnreadVersions& unread_;
 };
 
 }  // namespace kinfs::fs

@@ -97,27 +97,6 @@ Task<Result<Unit>> hide_shared_logs(Shared& shared, RowId at, const Entry& file)
   co_return Unit{};
 }
 
-Task<Result<Unit>> clear_own_files(Shared& shared, DirectoryId id, std::vector<std::string> names,
-                                   UnlinkCheck may_unlink) {
-  auto folder = co_await shared.rows.directory(id, Freshness::kRecent);
-  if (!folder) co_return pass(std::move(folder));
-  const auto is_refused = [&](const Shown& one) { return !may_unlink(id, folder->attributes, one.entry); };
-  for (const bool removes : {false, true}) {  // so that a refusal comes before the first removal
-    for (std::size_t i = 0; i < names.size();) {
-      const RowId at{id, names[i]};
-      auto row = co_await shared.rows.row(at, Freshness::kRecent);
-      if (!row) co_return pass(std::move(row));
-      if (!(*row)->view.names.empty() || std::ranges::any_of(files_of_all_hosts((*row)->row, at.name), is_refused))
-        co_return fail(Errc::kNotEmpty, "other hosts have their own " + at.name + " in this folder");
-      Result<bool> is_done = true;
-      if (removes) is_done = co_await remove_own_files(shared.rows, at, *row);
-      if (!is_done) co_return pass(std::move(is_done));
-      i += *is_done ? 1 : 0;
-    }
-  }
-  co_return Unit{};
-}
-
 Task<Result<Unit>> end_own_files_in(Shared& shared, DirectoryId id) {
   Bytes from;
   for (bool more = !is_local(id); more;) {

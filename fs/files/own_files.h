@@ -4,10 +4,6 @@
 // Threading: inside the strand.
 #pragma once
 
-#include <functional>
-#include <string>
-#include <vector>
-
 #include "fs/files/shared.h"
 
 namespace kinfs::fs {
@@ -26,13 +22,6 @@ Task<Result<RowPtr>> take_own_copy(Shared& shared, RowId at, OwnCopy how);
 /// Call it before a program opens `file` at `at`, without the lock of a row. If that is an own file and may be a
 /// database, it hides the shared logs of that name: SQLite would apply them to it.
 Task<Result<Unit>> hide_shared_logs(Shared& shared, RowId at, const Entry& file);
-
-/// Whether a caller could unlink(2) `file` in `folder`. The kernel checks no such right for an rmdir(2).
-using UnlinkCheck = std::function<bool(const DirectoryId& id, const DirectoryAttributes& folder, const Entry& file)>;
-/// Removes the own files of all hosts from the rows `names` of a directory that shows none of them. Fails with
-/// kNotEmpty if a file is shown after all, or `may_unlink` refuses one.
-Task<Result<Unit>> clear_own_files(Shared& shared, DirectoryId id, std::vector<std::string> names,
-                                   UnlinkCheck may_unlink);
 
 /// Shares the own files of a directory whose rules have ended. Menders do that too, but only on near hosts that have
 /// the rows of all directories above.

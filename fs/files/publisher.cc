@@ -54,7 +54,6 @@ Task<Result<LogState>> state_of_log(RowClient& rows, const OpenFiles& files, Fil
 
 }  // namespace
 
-/// Returns null if `log` is not the name of a log, or no program here may write to its database.
 Task<Result<FilePtr>> Publisher::database_of(RowId log) {
   const auto name = database_beside(log);
   if (!name) co_return FilePtr();

@@ -46,6 +46,8 @@ class Publisher {
   /// of the old bytes would be a sibling. Returns false and does nothing if the file is not behind.
   Task<Result<bool>> change_newer(FilePtr file, Change change);
   Closer& closer() { return closer_; }
+  /// Returns null if `log` is not the name of a log, or no program here may write to its database.
+  Task<Result<FilePtr>> database_of(RowId log);
   /// Notes that the file at row `at` is removed or empty. If it was the write-ahead log of a database that is open
   /// here, a new version of the database says so.
   Task<Unit> log_ends(RowId at);
@@ -67,7 +69,6 @@ class Publisher {
   void tick();
 
  private:
-  Task<Result<FilePtr>> database_of(RowId log);
   Task<Result<Unit>> log_changes(FilePtr file, bool sync);
   Task<Result<Unit>> publish_orphan(FilePtr file, bool sync);
   Task<Result<Unit>> sync_published(FilePtr file);

@@ -10,6 +10,7 @@
 #include "fs/format/facts.h"
 #include "fs/format/keys.h"
 #include "fs/format/tops.h"
+#include "fs/merge/choice.h"
 #include "fs/merge/plain_name.h"
 #include "storage/model/record_codec.h"
 
@@ -124,7 +125,13 @@ Task<Result<Unit>> Renames::rename(Ends ends, RenameFlags flags, Caller caller) 
 Task<Result<bool>> Renames::rename_locked(Ends ends, RenameFlags flags, Caller caller) {
   const bool same_row = ends.from.at == ends.to.at;
   if (same_row && (ends.name == ends.new_name || ends.from.shown == ends.to.shown)) co_return true;
-  if (flags.exchange) co_return co_await exchange(std::move(ends));
+  if (flags.exchange) {
+    auto done = co_await exchange(ends);
+    for (const auto* end : {&ends.from, &ends.to}) {
+      if (done && *done && end->shown != nullptr) unread_.moved(*end, caller);
+    }
+    co_return done;
+  }
   if (ends.linking && numbers_.node_for(ends.from.at, *ends.from.row, *ends.from.shown) != ends.linking->node) {
     co_return fail(Errc::kNotFound, ends.name + " is another file now");
   }
@@ -236,8 +243,9 @@ Task<Result<bool>> Renames::move_within_row(Ends ends, PlaceState over) {
     entry.branch = to->branch;
     entry.branch->left = to->left;
   }
-  auto version =
-      shared_.rows.version(row, dots, from, entry, {.kind = Step::Kind::kMoveOver, .begins_file = to == nullptr});
+  const Step step{
+      .kind = Step::Kind::kMoveOver, .undone = saves_discarded(row->view, *from, dots), .begins_file = to == nullptr};
+  auto version = shared_.rows.version(row, dots, from, entry, step);
   if (from->plain) {
     dots.insert(dots.end(), spent.begin(), spent.end());
     left = marker_for(row->view, from);
@@ -266,7 +274,9 @@ RowChange Renames::removal(const Ends& ends) {
   Step step{.is_backup = ends.makes_backup(), .is_restored = shared_.restored_names.contains(ends.from.at)};
   step.outlasts_name = ends.keeps_identity && !step.is_backup && ends.from.type() != FileType::kDirectory;
   const auto& from = ends.from;
-  auto out = shared_.rows.removal(from.row, from.at.name, *from.shown, ends.to.at, std::move(step));
+  const bool settles = !ends.linking && !ends.is_set_aside() && !step.is_restored;
+  const auto* chosen = settles ? chosen_beside(from.row->view, *from.shown, from.at.name) : nullptr;
+  auto out = shared_.rows.removal(from.row, from.at.name, *from.shown, ends.to.at, std::move(step), chosen);
   if (!ends.linking) return out;
   const auto pointer =
       entry_on_top(ends.linking->old_pointer, &from.row->view, from.shown->plain ? nullptr : from.shown);
@@ -434,6 +444,7 @@ Task<Result<bool>> Renames::move_to_row(Ends ends, PlaceState over, Caller calle
   if (!done || !*done) co_return done;
   shared_.note_moved(*ends.from.row, *from, entry);
   shared_.note_unlinked(*ends.to.row, dots, caller);
+  if (!ends.linking && !unread_.moved(ends.from, caller) && ends.is_set_aside()) unread_.removed(ends.from);
   if (entry.type == FileType::kDirectory) {
     Move before{Hlc{}, ends.from.at.directory, ends.from.at.name};
     Move now{version.hlc, ends.to.at.directory, ends.to.at.name};

@@ -16,7 +16,7 @@ namespace kinfs::fs {
 class Renames {
  public:
   Renames(Shared& shared, OpenFiles& files, const NodeNumbers& numbers, BlockHolder& holder, Publisher& publisher,
-          Lookup& lookup, NameChanges& names, Attributes& attributes)
+          Lookup& lookup, NameChanges& names, Attributes& attributes, UnreadVersions& unread)
       : shared_(shared),
         files_(files),
         numbers_(numbers),
@@ -24,7 +24,8 @@ class Renames {
         publisher_(publisher),
         lookup_(lookup),
         names_(names),
-        attributes_(attributes) {}
+        attributes_(attributes),
+        unread_(unread) {}
 
   /// rename(2), between names that are given with their directories. Fails with kInvalid for a directory that would
   /// move below itself, and for an exchange of names that have siblings. Fails like NameChanges::remove if the name to
@@ -92,6 +93,7 @@ class Renames {
   Lookup& lookup_;
   NameChanges& names_;
   Attributes& attributes_;
+  UnreadVersions& unread_;
 };
 
 }  // namespace kinfs::fs

@@ -2,7 +2,29 @@
 
 #include <utility>
 
+#include "fs/merge/units.h"
+
 namespace kinfs::fs {
+namespace {
+
+/// Git writes files such as ORIG_HEAD anew without a look, and has read them in an earlier run.
+bool is_in_repository(InodeTable& inodes, const DirectoryId& directory) {
+  constexpr int kDeepestInRepository = 16;  // also ends a loop that moves on two hosts have made
+  const auto* inode = inodes.find(inodes.node_of(directory));
+  for (int depth = 0; inode != nullptr && depth < kDeepestInRepository && !inode->name.empty(); ++depth) {
+    const auto path = inode->name + "/file";
+    if (inode->name.ends_with(".git") || unit_of(path, [](const std::string& /*path*/) { return false; })) return true;
+    inode = inodes.find(inodes.node_of(inode->at.directory));
+  }
+  return false;
+}
+
+}  // namespace
+
+Shared::Shared(Client& client_, Env& env_, VolumeId volume_)
+    : client(client_), env(env_), volume(volume_), rows(client_, env_, volume_) {
+  rows.history().skip_programs_in([this](const DirectoryId& id) { return is_in_repository(inodes, id); });
+}
 
 Result<Inode*> Shared::inode_of(std::uint64_t node) {
   auto* inode = inodes.find(node);

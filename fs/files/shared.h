@@ -20,8 +20,7 @@ inline constexpr std::size_t kBlockCacheBytes = 64 << 20;
 inline constexpr const char* kNoHandle = "opened through a process that has died since: open it again";
 
 struct Shared {
-  Shared(Client& client_, Env& env_, VolumeId volume_)
-      : client(client_), env(env_), volume(volume_), rows(client_, env_, volume_) {}
+  Shared(Client& client_, Env& env_, VolumeId volume_);
 
   /// Fails with kNotFound if the kernel does not know `node`.
   Result<Inode*> inode_of(std::uint64_t node);

@@ -53,7 +53,7 @@ struct Facts {
   std::vector<Save> recent;   // the last kMaxLineage ancestors, the newest first: siblings get their names from these
   std::vector<Save> content;  // the version that made these bytes; several, if equal bytes have met
   std::array<std::optional<Save>, kAttributes> changed;  // the last change of each attribute; none: never
-  std::vector<Save> undone;                              // had replaced these bytes, and were taken back
+  std::vector<Save> undone;                              // were taken back or discarded, to keep these bytes
   Hlc placed;                                            // when the file came under its name; 0: it was made there
   std::optional<NamePlace> place;  // of a marker: where the file went; of a directory: from where it came
 

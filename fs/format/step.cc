@@ -167,7 +167,7 @@ void FactWriter::write(const Step& step, FormatLevel level, Version* version) {
   const bool branches_off = (step.is_backup && !version->tombstone) || has_outrun_parent(facts);
   facts.self = {version->event, run_for(version->event, branches_off ? std::vector<Save>() : facts.seen), version->hlc};
   if (facts.identity.empty()) facts.identity = {version->event};
-  if (facts.content.empty()) facts.content = {facts.self};
+  if (facts.content.empty() || step.is_edit) facts.content = {facts.self};
   if (step.after != nullptr && step.merged == nullptr) note_changes(step, &facts);
   if (step.returning != nullptr) facts.changed = step.returning->changed;
   if (step.is_backup && version->tombstone) facts.rights = values_of(*step.before, kModified);

@@ -45,6 +45,7 @@ struct Step {
   const Facts* returning = nullptr;  // of a version that comes back without a parent
   bool is_restored = false;        // see Facts
   bool is_imported = false;        // likewise
+  bool is_edit = false;            // the version counts as new bytes, although they are those of its parent
 };
 
 /// Whether `new_name` is one that editors give to the file `name` just before they write that anew, such as `name~`.

@@ -46,6 +46,15 @@ Audience hosts_behind(std::string_view name, const Shown& one) {
   return audience_of(one.version);
 }
 
+/// Returns the members that show a name of a row with own files. Each shows its own layer, or else the shared one.
+Audience hosts_that_show(const Row& row, std::string_view name, const std::vector<ReadingHost>& members) {
+  Audience out;
+  for (const auto& member : members) {
+    if (!view_of(row, name, member.name, member.id).names.empty()) out.insert(member.id);
+  }
+  return out;
+}
+
 /// Returns when a program removed the row's name last; 0 if that is not known.
 Hlc removed_at(const RowState& row) {
   Hlc out;
@@ -350,7 +359,7 @@ bool Mender::Directory::is_wrong_at(const RowId& at, const DirectoryId& id) cons
 }
 
 bool Mender::Directory::is_wrong(const DirectoryId& id) const {
-  return loop || place != known.place ||
+  return loop || place != known.place || !spent.empty() ||
          std::ranges::any_of(names, [&](const auto& name) { return is_wrong_at(name.first, id); });
 }
 
@@ -413,12 +422,21 @@ Task<Result<Unit>> Mender::look_inside(DirectoryId id, Directory* directory) {
     return has_audience(*name.second, id, [](const Audience& one) { return !one.empty(); });
   };
   if (!was_removed && std::ranges::none_of(directory->names, is_for_some)) co_return Unit{};
+  const auto members = host_.members();
+  if (members.empty()) co_return fail(Errc::kUnavailable, "this host does not know the members yet");
   Audience hosts;
   Bytes from;
   for (bool more = true; more;) {
     auto page = co_await rows_.scan(id, std::move(from), Moment{});
     if (!page) co_return pass(std::move(page));
     for (const auto& [name, row] : page->rows) {
+      if (has_own_files(row->row)) {
+        auto showing = hosts_that_show(row->row, name, members);
+        if (was_removed && showing.empty() && view_of(row->row, name).unseen.empty())
+          directory->spent.emplace(RowId{id, name}, row);
+        hosts.merge(showing);
+        continue;
+      }
       if (directory->has_shared_names || !row->row.is_live()) continue;
       for (const auto& one : view_of(row->row, name).names_of_all_hosts()) {
         auto behind = hosts_behind(name, one);
@@ -496,6 +514,10 @@ Task<bool> Mender::correct(DirectoryId id, Directory directory) {
     make_void(latest, &place);
     auto done = co_await rows_.put_place(moved, std::move(state), std::move(place));
     if (!done) co_return false;
+  }
+  for (const auto& [at, row] : directory.spent) {
+    const auto is_removed = co_await remove_own_files(rows_, at, row);
+    if (!is_removed.value_or(false)) co_return false;
   }
   const bool comes_back = directory.comes_back(id);
   if (comes_back) {

@@ -38,6 +38,8 @@ class MenderHost {
   virtual std::vector<RowId> names_of(const DirectoryId& directory) = 0;
   /// Returns how many owners of the partition that answer come before this host; nullopt if it is no owner.
   virtual std::optional<std::size_t> turn(std::uint16_t partition) = 0;
+  /// Returns all hosts of the cluster; none if they are not known yet.
+  virtual std::vector<ReadingHost> members() = 0;
   /// While this is on, rows are asked for at other hosts too, although this one owns them.
   virtual void ask_others(bool on) = 0;
   /// Whether this host may put a version that collides (fs/merge/forks.h) anew, as a write of its own.
@@ -106,6 +108,7 @@ class Mender {
     std::optional<Loop> loop;  // that ends if another directory goes back
     NodeId own_host = kAllHosts;  // `names` are as this host shows them
     Audience audience;            // that its name is to have
+    Names spent;                  // in it, if it was removed: rows of own files that each member has removed
     bool has_shared_names = false;  // known only if it has come back, or a name of it has an audience
 
     bool is_right(const RowId& at) const;

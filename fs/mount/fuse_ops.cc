@@ -188,14 +188,8 @@ void op_unlink(fuse_req_t req, fuse_ino_t parent, const char* name) {
 }
 
 void op_rmdir(fuse_req_t req, fuse_ino_t parent, const char* name) {
-  const auto may_unlink = [req](const DirectoryId& id, const DirectoryAttributes& attributes, const Entry& file) {
-    const auto user = user_of(req);
-    const Permission folder(user, id, attributes);
-    return folder.allows(W_OK | X_OK) &&
-           ((attributes.mode & S_ISVTX) == 0 || folder.acts_as_owner() || Permission(user, file).acts_as_owner());
-  };
   run(
-      req, kRmdir, About::kChange, [&](Filesystem& fs) { return fs.rmdir(parent, name, may_unlink); }, kReplyDone);
+      req, kRmdir, About::kChange, [&](Filesystem& fs) { return fs.rmdir(parent, name); }, kReplyDone);
 }
 
 void op_symlink(fuse_req_t req, const char* target, fuse_ino_t parent, const char* name) {

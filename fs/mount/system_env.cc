@@ -8,6 +8,7 @@
 
 #include <array>
 #include <cstdlib>
+#include <filesystem>
 #include <fstream>
 #include <optional>
 #include <sstream>
@@ -66,6 +67,11 @@ std::optional<ProcessId> SystemEnv::process_of(std::uint32_t thread) {
   const auto started = number ? start_of(*number) : std::nullopt;
   if (!started) return std::nullopt;
   return recent_threads_[thread] = {*number, *started};
+}
+
+std::string SystemEnv::executable_of(std::uint32_t thread) {
+  std::error_code hidden;
+  return std::filesystem::read_symlink("/proc/" + std::to_string(thread) + "/exe", hidden);
 }
 
 bool SystemEnv::has_ended(const ProcessId& process) {

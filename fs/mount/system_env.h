@@ -13,8 +13,9 @@ class SystemEnv : public Env {
  public:
   std::int64_t mono_us() override;
   std::int64_t wall_ns() override;
-  /// These two read /proc.
+  /// These three read /proc.
   std::optional<ProcessId> process_of(std::uint32_t thread) override;
+  std::string executable_of(std::uint32_t thread) override;
   bool has_ended(const ProcessId& process) override;
   /// Writes to the log.
   void report(const std::string& words) override;

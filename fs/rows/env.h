@@ -26,6 +26,8 @@ class Env {
   virtual std::int64_t wall_ns() = 0;  // since 1970
   /// Returns the process of a thread; nullopt if the thread has ended, or is hidden.
   virtual std::optional<ProcessId> process_of(std::uint32_t thread) = 0;
+  /// Returns the path of the executable that a thread runs; empty if it is hidden.
+  virtual std::string executable_of(std::uint32_t thread) = 0;
   /// False if that cannot be told.
   virtual bool has_ended(const ProcessId& process) = 0;
   /// Tells people of a fault in kinfs: a broken invariant.

@@ -6,12 +6,16 @@
 namespace kinfs::fs {
 namespace {
 
-constexpr std::size_t kOlderReadBytes = 96;  // with its share of the table
+constexpr std::size_t kOlderReadBytes = 104;  // with its share of the table
 constexpr std::size_t kMarksPerRead = 64;
 
 std::uint64_t digest_of_save(const Save& save) {
   static_assert(std::has_unique_object_representations_v<EventId>);
   return std::hash<ByteView>()({reinterpret_cast<const char*>(&save.event), sizeof save.event});
+}
+
+std::uint64_t digest_of_file(const Facts& facts) {
+  return facts.identity.size() == 1 ? digest_of_save({facts.identity.front()}) : 0;
 }
 
 /// The result is the same for all versions that `own` makes from this one, and 0 if no other mount has a part in it.
@@ -26,13 +30,14 @@ std::uint64_t digest_of_others(const Facts& facts, const ClientBoot& own) {
 }
 
 /// A save on top of the result becomes a sibling of `now`, with `version` as their common ancestor.
-Shown stand_in_for(const Save& version, const Shown& now) {
+Shown stand_in_for(const Save& version, bool is_same_file, const Shown& now) {
   Shown out{.name = now.name, .plain = now.plain, .entry = now.entry};
   out.entry.content.clear();
   out.entry.root.reset();
   out.entry.size = out.entry.holes = 0;
   out.version = {.event = version.event, .hlc = version.hlc, .host = now.version.host, .value = encode(out.entry)};
   out.facts = {.self = version, .identity = now.facts.identity, .placed = now.facts.placed};
+  if (!is_same_file) out.facts.identity = {version.event};
   out.branch = {version.event, version.hlc, now.version.host};
   return out;
 }
@@ -42,7 +47,8 @@ Shown stand_in_for(const Save& version, const Shown& now) {
 void OlderReads::add(const RowId& name, const Facts& facts, const std::optional<EventId>& saved,
                      const ClientBoot& own) {
   const auto& made = facts.content.empty() ? facts.self : facts.content.front();
-  reads_[RowHash()(name)] = {facts.self, digest_of_save({saved.value_or(made.event)}), digest_of_others(facts, own)};
+  reads_[RowHash()(name)] = {facts.self, digest_of_save({saved.value_or(made.event)}), digest_of_others(facts, own),
+                             digest_of_file(facts)};
 }
 
 std::optional<Shown> OlderReads::base_for(const RowId& name, const View& view, const Shown& now,
@@ -57,7 +63,8 @@ std::optional<Shown> OlderReads::base_for(const RowId& name, const View& view, c
   }
   // Among siblings, a version of this mount may lie on another branch than the one that was read.
   const auto others = digest_of_others(now.facts, own);
-  return !view.has_siblings() && (others == 0 || others == read.others) ? now : stand_in_for(read.version, now);
+  if (!view.has_siblings() && (others == 0 || others == read.others)) return now;
+  return stand_in_for(read.version, read.file == 0 || read.file == digest_of_file(now.facts), now);
 }
 
 std::size_t OlderReads::bytes() const { return reads_.size() * kOlderReadBytes + marks_.size() / 8; }

@@ -34,6 +34,7 @@ class OlderReads {
   struct Read {
     Save version;
     std::uint64_t content = 0, others = 0;  // digests: of the save that made the bytes; of the saves of other mounts
+    std::uint64_t file = 0;                 // a digest of the identity; 0: unknown
   };
   std::unordered_map<std::uint64_t, Read> reads_;  // by RowHash
   std::vector<bool> marks_;                        // likewise; its size is a power of two, or zero

@@ -84,15 +84,10 @@ Task<Result<bool>> end_own_files(RowClient& rows, RowId at, RowPtr row, RulingFo
   co_return co_await put_layers(rows, std::move(at), std::move(change));
 }
 
-std::vector<Shown> files_of_all_hosts(const Row& row, const std::string& name) {
-  auto out = view_of(row, name).names_of_all_hosts();
-  std::erase_if(out, is_no_file);
-  return out;
-}
-
 Task<Result<bool>> remove_own_files(RowClient& rows, RowId at, const RowPtr& row) {
   const auto shared = with_shared_view(*row, at.name);
-  const auto files = files_of_all_hosts(row->row, at.name);
+  auto files = shared->view.names;
+  std::erase_if(files, is_no_file);
   auto dots = dots_of_layers(views_of_own_files(row->row, at.name));
   // The markers of a directory may be needed for its siblings.
   if (std::ranges::none_of(shared->view.names, is_no_file))

@@ -21,9 +21,7 @@ using RulingFor = std::function<FileRuling(NodeId host)>;
 /// Moves the own files whose rules have ended into the shared layer, where they are siblings.
 Task<Result<bool>> end_own_files(RowClient& rows, RowId at, RowPtr row, RulingFor ruling_for);
 
-/// Returns the files that remove_own_files() would remove.
-std::vector<Shown> files_of_all_hosts(const Row& row, const std::string& name);
-/// Removes the own files of all hosts with their layers, and the shared files that they hide.
+/// Removes the layers of own files, which must show no name, and the shared files that they hide.
 Task<Result<bool>> remove_own_files(RowClient& rows, RowId at, const RowPtr& row);
 
 }  // namespace kinfs::fs

@@ -31,10 +31,24 @@ bool gives_only_attributes(const Version* version, const Shown& shown) {
 
 }  // namespace
 
+std::optional<ProcessId> ReadHistory::process_of(const Caller& caller) {
+  return caller.thread == 0 ? std::nullopt : env_.process_of(caller.thread);
+}
+
+ReadHistory::ProgramId ReadHistory::program_of(const Caller& caller) {
+  return {caller.uid, std::hash<std::string>()(env_.executable_of(caller.thread))};
+}
+
 void ReadHistory::opened(const RowId& id, const std::string& name, const Shown& shown, const Caller& caller,
                          bool is_link) {
-  const auto process = caller.thread == 0 ? std::nullopt : env_.process_of(caller.thread);
-  if (process) add(*process, Open{id, name, shown, {}, false, is_link});
+  const auto process = process_of(caller);
+  if (!process) return;
+  add(*process, Open{id, name, shown, {}, false, is_link});
+  const auto program = program_of(caller);
+  if (const auto earlier = opens_.find({id, name, program}); earlier != opens_.end()) remove(earlier);
+  auto& older = readers_[program].older;
+  older.add({id.directory, name}, shown.facts, std::nullopt, own_);
+  if (older.bytes() > limits_.older) older.shrink();
 }
 
 void ReadHistory::claim_name(const RowId& id, const std::string& name, const Caller& caller) {
@@ -42,31 +56,31 @@ void ReadHistory::claim_name(const RowId& id, const std::string& name, const Cal
   if (open != opens_.end()) open->second.claims_name = true;
 }
 
-const ReadHistory::Open& ReadHistory::add(const ProcessId& id, Open open) {
+ReadHistory::Open& ReadHistory::add(const ReaderId& id, Open open) {
   OpenKey key{open.at, open.name, id};
   if (const auto earlier = opens_.find(key); earlier != opens_.end()) remove(earlier);
-  const auto [found, is_new] = processes_.try_emplace(id);
-  auto& process = found->second;
-  if (is_new) process.since_ms = env_.mono_ms();
-  while (process.recent.bytes() > limits_.recent) shrink(id);
+  const auto [found, is_new] = readers_.try_emplace(id);
+  auto& reads = found->second;
+  if (is_new) reads.since_ms = env_.mono_ms();
+  while (reads.recent.bytes() > limits_.recent) shrink(id);
   const auto added = opens_.emplace(std::move(key), std::move(open)).first;
-  process.recent.put(&added->second, added, added->second.bytes());
+  reads.recent.put(&added->second, added, added->second.bytes());
   return added->second;
 }
 
 void ReadHistory::remove(Opens::iterator open) {
-  processes_.at(std::get<ProcessId>(open->first)).recent.erase(&open->second);
+  readers_.at(std::get<ReaderId>(open->first)).recent.erase(&open->second);
   opens_.erase(open);
 }
 
-/// Returns false if the process has nothing to give up.
-bool ReadHistory::shrink(const ProcessId& id) {
-  auto& process = processes_.at(id);
-  if (process.recent.empty()) return process.older.shrink();
-  const auto* oldest = process.recent.oldest().key;
-  process.older.add({oldest->at.directory, oldest->name}, oldest->shown.facts, oldest->saved, own_);
-  remove(process.recent.oldest().value);
-  if (process.older.bytes() > limits_.older) process.older.shrink();
+/// Returns false if the reader has nothing to give up.
+bool ReadHistory::shrink(const ReaderId& id) {
+  auto& reads = readers_.at(id);
+  if (reads.recent.empty()) return reads.older.shrink();
+  const auto* oldest = reads.recent.oldest().key;
+  reads.older.add({oldest->at.directory, oldest->name}, oldest->shown.facts, oldest->saved, own_);
+  remove(reads.recent.oldest().value);
+  if (reads.older.bytes() > limits_.older) reads.older.shrink();
   return true;
 }
 
@@ -122,20 +136,28 @@ bool ReadHistory::Open::knows(const EventId& event) const {
 }
 
 /// An older read becomes a recent one again, so that put() follows the save that is about to come.
-const ReadHistory::Open* ReadHistory::last_open(const RowId& id, const std::string& name, const View& view,
-                                                const Shown& now, const Caller& caller) {
-  const auto process = caller.thread == 0 ? std::nullopt : env_.process_of(caller.thread);
-  if (!process) return nullptr;
-  if (const auto recent = opens_.find({id, name, *process}); recent != opens_.end()) return &recent->second;
-  const auto known = processes_.find(*process);
+ReadHistory::Open* ReadHistory::open_by(const ReaderId& reader, const RowId& id, const std::string& name,
+                                        const View& view, const Shown& now) {
+  if (const auto recent = opens_.find({id, name, reader}); recent != opens_.end()) return &recent->second;
+  const auto known = readers_.find(reader);
   auto base =
-      known != processes_.end() ? known->second.older.base_for({id.directory, name}, view, now, own_) : std::nullopt;
-  if (!base && process->started_ms < lost_until_ms_ && now.version.host != host_) {
+      known != readers_.end() ? known->second.older.base_for({id.directory, name}, view, now, own_) : std::nullopt;
+  const auto* process = std::get_if<ProcessId>(&reader);
+  if (!base && process != nullptr && process->started_ms < lost_until_ms_ && now.version.host != host_) {
     OlderReads lost;
     lost.mark_all();
     base = lost.base_for({id.directory, name}, view, now, own_);
   }
-  return base ? &add(*process, Open{id, name, std::move(*base)}) : nullptr;
+  return base ? &add(reader, Open{id, name, std::move(*base)}) : nullptr;
+}
+
+ReadHistory::Open* ReadHistory::last_open(const RowId& id, const std::string& name, const View& view, const Shown& now,
+                                          const Caller& caller) {
+  const auto process = process_of(caller);
+  if (!process) return nullptr;
+  if (auto* own = open_by(*process, id, name, view, now)) return own;
+  if (skips_programs_ && skips_programs_(id.directory)) return nullptr;
+  return open_by(program_of(caller), id, name, view, now);
 }
 
 /// `open` has read another row than that of `now`, so only the bytes and their writer can be compared.
@@ -168,6 +190,7 @@ std::optional<ReadHistory::Seen> ReadHistory::seen_in_body(const RowId& id, cons
                          (is_known(now.facts.self) && std::ranges::all_of(now.facts.seen, is_known));
     auto out = is_seen ? Seen{now, now.dots} : Seen{open->shown, {}};
     opened(id, now.name, out.shown, caller);  // so that put() follows the save that is about to come
+    if (!skips_programs_ || !skips_programs_(link.place.first)) add(program_of(caller), Open{id, now.name, out.shown});
     return out;
   }
   return std::nullopt;
@@ -177,45 +200,63 @@ std::optional<ReadHistory::Seen> ReadHistory::seen_by(const RowId& id, const std
                                                       const Shown& now, const Caller& caller) {
   const auto* open = now.entry.body ? nullptr : last_open(id, name, state.view, now, caller);
   if (open == nullptr) return std::nullopt;
-  if (open->is_link) return seen_elsewhere(*open, now);
+  return seen_at(*open, state, now);
+}
+
+std::optional<Shown> ReadHistory::read_before(const RowId& id, const RowState& state, const Shown& gone,
+                                              const Caller& caller, bool is_removal) {
+  auto* open = last_open(id, id.name, state.view, gone, caller);
+  const auto process = process_of(caller);
+  if (open == nullptr || !process) return std::nullopt;
+  open->removed = true;  // put() has missed the marker if this was an older read
+  const bool is_rebuild = readers_.contains(*process) || !open->shown.facts.is_same_file(gone.facts);
+  if (is_removal && !opens_.contains({id, id.name, *process}) && is_rebuild) return std::nullopt;
+  auto seen = seen_at(*open, state, gone);
+  if (seen.shown.version.event == gone.version.event || !is_edited_since(gone, seen.shown)) return std::nullopt;
+  return std::move(seen.shown);
+}
+
+ReadHistory::Seen ReadHistory::seen_at(const Open& open, const RowState& state, const Shown& now) const {
+  if (open.is_link) return seen_elsewhere(open, now);
   // A reader takes what stands behind one name for one version, also if two daemons put it.
   const auto known = [&](const Shown& shown) {
     const bool is_known = std::any_of(shown.dots.begin(), shown.dots.end(), [&](const Dot& dot) {
-      return open->knows(dot) && !gives_only_attributes(state.row.find(dot), shown);
+      return open.knows(dot) && !gives_only_attributes(state.row.find(dot), shown);
     });
     return is_known ? shown.dots : std::vector<Dot>();
   };
   if (auto dots = known(now); !dots.empty()) return Seen{now, std::move(dots)};
   // Another version has taken the name since; what was opened may live on under another.
   for (const auto& shown : state.view.names) {
-    if (auto dots = known(shown); !dots.empty()) return Seen{shown, std::move(dots), open->claims_name};
+    if (auto dots = known(shown); !dots.empty()) return Seen{shown, std::move(dots), open.claims_name};
   }
   // Another host may have changed only the attributes of what this process has saved.
-  const auto is_own_save = [&](const Save& save) { return open->saved == save.event; };
+  const auto is_own_save = [&](const Save& save) { return open.saved == save.event; };
   if (!now.facts.is_logged && std::ranges::any_of(now.facts.content, is_own_save)) return Seen{now, now.dots};
-  return Seen{open->shown, {}, open->claims_name};
+  return Seen{open.shown, {}, open.claims_name};
 }
 
 std::size_t ReadHistory::bytes() const {
   std::size_t out = 0;
-  for (const auto& [id, process] : processes_) out += process.bytes();
+  for (const auto& [id, reads] : readers_) out += reads.bytes();
   return out;
 }
 
 void ReadHistory::tick() {
   const auto now_ms = env_.mono_ms();
   const bool is_full = bytes() > limits_.all;
-  for (auto it = processes_.begin(); it != processes_.end();) {
-    auto& [id, process] = *it;
-    const bool is_due = is_full || now_ms >= process.next_check_ms;
+  for (auto it = readers_.begin(); it != readers_.end();) {
+    auto& [id, reads] = *it;
+    const bool is_due = is_full || now_ms >= reads.next_check_ms;
     // Most processes end young.
-    if (is_due) process.next_check_ms = now_ms + std::min(now_ms - process.since_ms, kMostCheckPauseMs);
-    const bool has_ended = is_due && env_.has_ended(id);
-    while (has_ended && !process.recent.empty()) remove(process.recent.oldest().value);
-    it = has_ended ? processes_.erase(it) : std::next(it);
+    if (is_due) reads.next_check_ms = now_ms + std::min(now_ms - reads.since_ms, kMostCheckPauseMs);
+    const auto* process = std::get_if<ProcessId>(&id);
+    const bool has_ended = is_due && process != nullptr && env_.has_ended(*process);
+    while (has_ended && !reads.recent.empty()) remove(reads.recent.oldest().value);
+    it = has_ended ? readers_.erase(it) : std::next(it);
   }
   while (is_full && bytes() > limits_.all) {
-    const auto largest = std::ranges::max_element(processes_, {}, [](const auto& one) { return one.second.bytes(); });
+    const auto largest = std::ranges::max_element(readers_, {}, [](const auto& one) { return one.second.bytes(); });
     for (const auto goal = largest->second.bytes() / 2; largest->second.bytes() > goal;) {
       if (!shrink(largest->first)) return;
     }

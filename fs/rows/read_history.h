@@ -6,15 +6,21 @@
 // A process is remembered until it ends. Each has a bound of its own, so a search pushes out only its own reads, and
 // these go to OlderReads.
 //
+// A phone fetches a file and puts it back over two connections, and a script edits a copy between two runs of cp. So if
+// a process has not read the file, the last read by the same *program* counts: the same user with the same executable.
+// Any read of the user would be too much: a compiler overwrites what only the linker has read.
+//
 // Threading: inside the strand.
 #pragma once
 
 #include <cstdint>
+#include <functional>
 #include <map>
 #include <optional>
 #include <string>
 #include <tuple>
 #include <utility>
+#include <variant>
 #include <vector>
 
 #include "fs/rows/env.h"
@@ -29,11 +35,13 @@ class ReadHistory {
   /// Bounds on memory, in bytes.
   struct Limits {
     std::size_t recent = 2 << 20;  // of one process
-    std::size_t older = 24 << 20;  // likewise: 260,000 files
+    std::size_t older = 24 << 20;  // likewise: 240,000 files
     std::size_t all = 64 << 20;
   };
   explicit ReadHistory(Env& env) : env_(env) {}
   void set_limits(const Limits& limits) { limits_ = limits; }
+  /// In the directories that pass `test`, only the reads of the saving process count, and not those of its program.
+  void skip_programs_in(std::function<bool(const DirectoryId&)> test) { skips_programs_ = std::move(test); }
 
   /// `caller` opened `name`, as it knows it, of row `id` for reading, and was shown `shown`. `is_link`: the name is a
   /// pointer, and `shown` is of its body.
@@ -57,6 +65,14 @@ class ReadHistory {
 
   /// Does the same for the row of a linked file. The process may also have read it before it had a second name.
   std::optional<Seen> seen_in_body(const RowId& id, const RowState& state, const Shown& now, const Caller& caller);
+  /// This mount has removed or moved `gone`, which `state` had shown under the plain name of `id`. Returns the older
+  /// version that `caller` has read in its place; nullopt if it knows `gone`, or has not read the file at all.
+  ///
+  /// Linkers and git replace files by a removal too, and have read them in earlier runs. So `is_removal` lets the read
+  /// of a program count only for a process that has read nothing, and only if `gone` is an edit of the file that was
+  /// read.
+  std::optional<Shown> read_before(const RowId& id, const RowState& state, const Shown& gone, const Caller& caller,
+                                   bool is_removal);
   /// The mount goes on after its process has died. The processes that run now may have read any file, so a
   /// version by another host than `host` counts as unseen until they read it again.
   void resume(const std::string& host) { lost_until_ms_ = env_.mono_ms(), host_ = host; }
@@ -78,20 +94,30 @@ class ReadHistory {
     bool knows(const Dot& dot) const;
     bool knows(const EventId& event) const;
   };
-  using OpenKey = std::tuple<RowId, std::string, ProcessId>;
+  struct ProgramId {
+    std::uint32_t uid = 0;
+    std::size_t executable = 0;  // a hash of its path
+    auto operator<=>(const ProgramId&) const = default;
+  };
+  using ReaderId = std::variant<ProcessId, ProgramId>;
+  using OpenKey = std::tuple<RowId, std::string, ReaderId>;
   using Opens = std::map<OpenKey, Open>;
-  struct Process {
+  /// A program has only those reads in `recent` on which it has saved since.
+  struct Reads {
     LruMap<const Open*, Opens::iterator> recent;
     OlderReads older;
     std::int64_t since_ms = 0, next_check_ms = 0;
     std::size_t bytes() const { return recent.bytes() + older.bytes(); }
   };
 
-  const Open& add(const ProcessId& id, Open open);
+  std::optional<ProcessId> process_of(const Caller& caller);
+  ProgramId program_of(const Caller& caller);
+  Open& add(const ReaderId& id, Open open);
   void remove(Opens::iterator open);
-  bool shrink(const ProcessId& id);
-  const Open* last_open(const RowId& id, const std::string& name, const View& view, const Shown& now,
-                        const Caller& caller);
+  bool shrink(const ReaderId& id);
+  Open* open_by(const ReaderId& reader, const RowId& id, const std::string& name, const View& view, const Shown& now);
+  Open* last_open(const RowId& id, const std::string& name, const View& view, const Shown& now, const Caller& caller);
+  Seen seen_at(const Open& open, const RowState& state, const Shown& now) const;
   Seen seen_elsewhere(const Open& open, const Shown& now) const;
 
   Env& env_;
@@ -99,7 +125,8 @@ class ReadHistory {
   std::int64_t lost_until_ms_ = 0;
   std::string host_;
   ClientBoot own_;  // of this mount, once it has put something
-  std::map<ProcessId, Process> processes_;
+  std::function<bool(const DirectoryId&)> skips_programs_;
+  std::map<ReaderId, Reads> readers_;
   Opens opens_;
 };
 

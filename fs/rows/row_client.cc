@@ -7,6 +7,7 @@
 
 #include "fs/format/facts.h"
 #include "fs/format/keys.h"
+#include "fs/merge/choice.h"
 #include "fs/merge/on_top.h"
 #include "fs/rows/put_checks.h"
 #include "fs/rows/undo.h"
@@ -160,7 +161,6 @@ Task<Result<RowClient::Inside>> RowClient::look_inside(DirectoryId id) {
     if (!page) co_return pass(std::move(page));
     if (is_first) inside.place = std::move(page->place);
     for (const auto& [name, row] : page->rows) {
-      if (has_own_files(row->row)) inside.own_files.push_back(name);
       for (const auto& shown : row->view.unseen) inside.unseen.emplace_back(name, shown.entry);
       for (const auto& shown : row->view.names) {
         inside.has_names = true;
@@ -259,17 +259,38 @@ Version RowClient::version(const RowPtr& shown, const std::vector<Dot>& dots, co
   return out;
 }
 
+/// Completes the removal of `what`.
+RowChange RowClient::with_chosen(RowChange removal, const Shown& what, bool is_moved, const Shown* chosen) {
+  if (chosen == nullptr) return keeping_names(std::move(removal));
+  const auto& view = removal.before->view;
+  auto entry = entry_on_top(chosen->entry, &view, chosen);
+  if (entry.branch) entry.branch->left |= what.plain;
+  if (chosen->plain && view.names.size() == 2) entry.branch.reset();
+  // A plain name that moves is not discarded. It may come back, and its late changes are to follow it.
+  Step step{.is_edit = is_moved && what.plain};
+  if (!step.is_edit) step.undone = saves_discarded(view, *chosen, what.dots);
+  auto anew = version(removal.before, chosen->dots, chosen, entry, std::move(step));
+  anew.host = chosen->version.host;
+  anew.time_ns = chosen->version.time_ns;
+  removal.put.base = superseding(removal.put.base, chosen->dots);
+  removal.put.add.push_back(std::move(anew));
+  return keeping_names(std::move(removal));
+}
+
 RowChange RowClient::removal(const RowPtr& shown, const std::string& name, const Shown& what,
-                             const std::optional<RowId>& to, Step step) {
+                             const std::optional<RowId>& to, Step step, const Shown* chosen) {
   const auto& view = shown->view;
   auto dots = what.dots;
+  const auto adding = [&](std::optional<Version> marker) {
+    return with_chosen(row_put(shown, name, dots, std::move(marker)), what, to.has_value(), chosen);
+  };
   if (!what.plain) {
     const bool would_end_layer = view.own_file && view.hidden.empty() && view.names.size() == 1;
-    if (!to && !would_end_layer) return keeping_names(row_put(shown, name, dots, std::nullopt));
+    if (!to && !would_end_layer) return adding(std::nullopt);
     // The marker says nothing of the row's other files. But another host that moves this one too is refused by it.
     Marker marker;
     marker.generation = view.generation;
-    return keeping_names(row_put(shown, name, dots, version(shown, dots, &what, encode(marker), true)));
+    return adding(version(shown, dots, &what, encode(marker), true));
   }
   const auto spent = spent_markers(view, &what.facts, /*takes_name=*/false);
   dots.insert(dots.end(), spent.begin(), spent.end());
@@ -279,10 +300,11 @@ RowChange RowClient::removal(const RowPtr& shown, const std::string& name, const
     step.place = {to->directory, to->name};
   } else {
     step.kind = Step::Kind::kRemoval;
+    // So the marker does not remove `what` where another host has chosen it over that sibling.
+    if (chosen != nullptr) step.merged = &chosen->facts;
   }
   // The marker names the siblings that stay.
-  auto marker = version(shown, dots, &what, encode(marker_for(view, &what)), true, std::move(step));
-  return keeping_names(row_put(shown, name, dots, std::move(marker)));
+  return adding(version(shown, dots, &what, encode(marker_for(view, &what)), true, std::move(step)));
 }
 
 Task<Result<std::vector<RowPtr>>> RowClient::put(DirectoryId id, std::vector<RowChange> rows, bool sync) {

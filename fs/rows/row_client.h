@@ -56,7 +56,6 @@ class RowClient {
     bool has_names = false;
     std::vector<DirectoryId> only_directories;  // empty unless all names are directories
     std::vector<std::pair<std::string, Entry>> unseen;  // see View::unseen, with their rows; whole only without files
-    std::vector<std::string> own_files;                 // the rows that has_own_files(); likewise
     PlaceState place;
   };
   Task<Result<Inside>> look_inside(DirectoryId id);
@@ -135,9 +134,9 @@ class RowClient {
   /// Does the same, but returns false and does nothing if others have said more.
   Task<Result<bool>> put_place_over_known(DirectoryId id, PlaceState before, DirectoryPlace place);
   /// Removes `what`, which `shown` shows, from its row. `to`: the row to which it moves; nullopt: it is gone.
-  /// `step` says more about a move.
+  /// `step` says more about a move. `chosen`, a sibling that stays, is put anew: see fs/merge/choice.h.
   RowChange removal(const RowPtr& shown, const std::string& name, const Shown& what, const std::optional<RowId>& to,
-                    Step step = {});
+                    Step step = {}, const Shown* chosen = nullptr);
   /// As put_checked(): notes nothing in memory. For rows that no name shows, and for puts that change nothing.
   Task<Result<PutResult>> send(Bytes partition, const std::vector<RowChange>& rows, PutOptions options);
   /// With `always`, every put returns once it is on disk at W.
@@ -157,6 +156,7 @@ class RowClient {
  private:
   Task<Result<bool>> put_place(DirectoryId id, PlaceState before, DirectoryPlace place, PutOptions options);
   Task<RowPtr> row_by_page(RowId id);
+  RowChange with_chosen(RowChange removal, const Shown& what, bool is_moved, const Shown* chosen);
   RowPtr after_put(const DirectoryId& id, const RowPut& put, const PutRowResult& result,
                    const RowCache::Source& source);
 

@@ -4,6 +4,7 @@
 
 #include "fs/content/file_content.h"
 #include "fs/format/acl.h"
+#include "fs/merge/choice.h"
 #include "fs/merge/on_top.h"
 #include "fs/merge/parts.h"
 #include "fs/settle/finder.h"
@@ -118,9 +119,10 @@ Task<Result<Unit>> Decider::decide(Contest contest, std::size_t kept, std::optio
   entry->branch.reset();
   entry->generation = std::max(entry->generation, view.generation);
   auto dots = spent_markers(view, &parent.facts, /*takes_name=*/true);
+  for (const auto& shown : view.names) dots.insert(dots.end(), shown.dots.begin(), shown.dots.end());
+  const auto discarded = text ? std::vector<Save>() : saves_discarded(view, parent, dots);
   for (const auto& shown : view.names) {
-    dots.insert(dots.end(), shown.dots.begin(), shown.dots.end());
-    facts.see(shown.facts);
+    if (std::ranges::count(discarded, shown.facts.self.event, &Save::event) == 0) facts.see(shown.facts);
     // The facts of a linked sibling are those of its body. A put that is taken back must not bring the pointer back.
     for (const auto& dot : shown.dots) {
       const auto* old = contest.row->row.find(dot);
@@ -129,6 +131,7 @@ Task<Result<Unit>> Decider::decide(Contest contest, std::size_t kept, std::optio
   }
   const Step step{.kind = Step::Kind::kMoveOver,
                   .merged = &facts,
+                  .undone = discarded,
                   .begins_file = view.plain() == nullptr,
                   .is_logged = parent.facts.is_logged};
   const auto lock = co_await rows_.lock(contest.at);

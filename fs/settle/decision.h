@@ -1,5 +1,5 @@
-// Settles the conflict of one file by one exclusive put. The new version descends from all siblings, and replaces
-// exactly those that were looked at. An edit that arrives later becomes its sibling.
+// Settles the conflict of one file by one exclusive put. The new version replaces exactly the siblings that were looked
+// at. A merged text descends from all of them; for a kept version see fs/merge/choice.h.
 //
 // Threading: inside the strand.
 #pragma once

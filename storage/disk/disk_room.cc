@@ -33,10 +33,7 @@ Result<void> DiskRoom::take(const std::string& path, std::uint64_t bytes, std::u
                             std::uint64_t buffered) {
   constexpr std::uint64_t kLookAgainBytes = 1 << 20;
   const auto now = std::chrono::steady_clock::now();
-  // The bound holds all buffers, except on a tiny disk. There, rows must still fit when blocks do not.
-  const auto needed = [&] {
-    return bytes + reserves * reserve_of(total_) + std::min(buffered, reserve_of(total_) / 4 * 3);
-  };
+  const auto needed = [&] { return bytes + left_free_by_write(total_, reserves, buffered); };
   if (total_ == 0 || now - seen_ > std::chrono::milliseconds(100) || free_ < needed() + kLookAgainBytes) {
     struct statvfs fs {};
     if (::statvfs(path.c_str(), &fs) != 0) return fail(Errc::kIo, "cannot ask for the free space of " + path);

@@ -21,6 +21,11 @@ constexpr std::uint64_t reserve_of(std::uint64_t total_bytes) {
   constexpr std::uint64_t kReserveBytes = 64 << 20;
   return std::min(kReserveBytes, total_bytes / 4);
 }
+/// Returns the bytes that a write must leave free: `reserves`, and `buffered` bytes that the database has yet to write.
+constexpr std::uint64_t left_free_by_write(std::uint64_t total_bytes, std::uint64_t reserves, std::uint64_t buffered) {
+  // The bound holds all buffers, except on a tiny disk. There, rows must still fit when blocks do not.
+  return reserves * reserve_of(total_bytes) + std::min(buffered, reserve_of(total_bytes) / 4 * 3);
+}
 /// Returns the size and the free space of the disk of `path`, and whether it is full; zeros if the kernel does not
 /// tell.
 StoreUsage usage_of_disk(const std::string& path);

@@ -139,7 +139,7 @@ class Rocks : public Store {
   Result<void> move_block(const BlockKey& key, const std::optional<BlockKey>& base);
 
   DataDirectory directory_;
-  Ballast ballast_{path()};
+  mutable Ballast ballast_{path()};
   const std::shared_ptr<RocksGuard> guard_ = std::make_shared<RocksGuard>(path(), ballast_);
   std::unique_ptr<rocksdb::DB> db_;
   std::array<rocksdb::ColumnFamilyHandle*, kFamilies> families_{};
@@ -467,6 +467,14 @@ StoreUsage Rocks::usage() const {
   usage.block_bytes = blocks_->bytes();
   usage.lacks_holes = lacks_holes_;
   usage.lacks_spares = index_->lacks_spares();
+  if (usage.total_bytes == 0) return usage;
+  std::uint64_t buffered = 0;
+  if (usage.full) db_->GetAggregatedIntProperty(rocksdb::DB::Properties::kCurSizeAllMemTables, &buffered);
+  const auto room = [&usage](std::uint64_t reserves, std::uint64_t more) {
+    return usage.free_bytes - std::min(usage.free_bytes, left_free_by_write(usage.total_bytes, reserves, more));
+  };
+  usage.room_for_rows = room(1, usage.full ? buffered + ballast_.missing_bytes() : 0);
+  usage.room_for_blocks = room(kBlockReserves, 0);
   return usage;
 }
 

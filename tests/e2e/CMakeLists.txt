@@ -51,7 +51,7 @@ if(TARGET kinfs AND TARGET kinfsd AND TARGET mount.kinfs)
   kinfs_e2e(soak 120 waits PROCESSORS 4 ARGS --minutes 1 --every 5)
   kinfs_e2e(joining 100 QUICK FromNothing OneHost)
   kinfs_e2e(teams 50 PROCESSORS 4 QUICK NineHosts LaptopsMeet.test_one_laptop_takes_the_work_of_both_home)
-  kinfs_e2e(room 60 QUICK FullDisk.test_removing_files_makes_room)
+  kinfs_e2e(room 60 QUICK FullDisk.test_removing_files_makes_room FullDisk.test_a_shell_hears_of_a_full_disk)
   kinfs_e2e(absences 110 waits ARGS NeverTogether)
   kinfs_e2e(absences_of_one 100 waits PROGRAM absences ARGS OneAway)
   kinfs_e2e(power_cuts 60 PROCESSORS 2 QUICK PowerCuts.test_a_roaming_host)
@@ -81,6 +81,7 @@ if(TARGET kinfs AND TARGET kinfsd AND TARGET mount.kinfs)
   kinfs_e2e(tree 40 waits PROCESSORS 4 ARGS --files 1500)
   kinfs_e2e(many_files 30 waits PROCESSORS 4 ARGS --files 2000)
   kinfs_e2e(siblings 30 sanitize)
+  kinfs_e2e(safe_saves 40)
   kinfs_e2e(long_writers 150 sanitize QUICK Near.test_a_shared_map_overwrites_nothing_whatever_other_programs_do
             Near.test_each_way_to_save_keeps_what_the_editor_has_not_seen
             Roaming.test_an_idle_database_keeps_the_commit_of_another_host)
@@ -100,7 +101,8 @@ if(TARGET kinfs AND TARGET kinfsd AND TARGET mount.kinfs)
             Near.test_an_ignore_file_spares_the_folders_of_other_hosts
             Roaming.test_a_folder_goes_there_and_back_unchanged
             Removed.test_it_stays_away_and_is_the_same_folder_when_it_is_made_again)
-  kinfs_e2e(per_host 60 QUICK Mounted.test_hosts_that_are_apart_make_no_conflict_until_the_rule_ends)
+  kinfs_e2e(per_host 60 QUICK Mounted.test_hosts_that_are_apart_make_no_conflict_until_the_rule_ends
+            Mounted.test_a_removed_folder_stays_for_the_files_of_other_hosts)
   kinfs_e2e(local_store 50 waits)
   kinfs_e2e(booting 40 QUICK Booting.test_a_missing_disk_is_no_new_disk
             Booting.test_damaged_local_folders_need_attention

@@ -118,8 +118,19 @@ class Near(LabTest):
             write(path + ".new", "mine")
             os.rename(path + ".new", path)
 
+        def by_removal(path):
+            os.unlink(path)
+            write(path, "mine")
+
+        def as_word_does(path):
+            write(path + ".new", "mine")
+            os.rename(path, path + ".gone")
+            os.rename(path + ".new", path)
+            os.unlink(path + ".gone")
+
         saves = (lambda path: in_place(path, os.O_RDWR, True), lambda path: in_place(path, os.O_RDWR, False),
-                 lambda path: in_place(path, os.O_WRONLY, False), lambda path: write(path, "mine"), by_rename)
+                 lambda path: in_place(path, os.O_WRONLY, False), lambda path: write(path, "mine"), by_rename,
+                 by_removal, as_word_does)
         edits = "printf theirs > f", "ln f g; printf theirs > g; rm g", "printf theirs > g; ln -f g f; rm g"
         cases = {f"{i}-{j}": (edit, save) for i, edit in enumerate(edits) for j, save in enumerate(saves)}
         for folder in cases:
@@ -173,6 +184,49 @@ class Near(LabTest):
                 database.close()
         return found
 
+    def test_a_log_that_was_moved_with_its_database_still_ends(self):
+        self.addCleanup(self.lab.heal)
+        for folder in ("together", "apart"):
+            self.use(1, "pragma journal_mode=wal", "create table t(x)", "create index i on t(x)")
+            with self.start(1) as writer:
+                self.execute(writer, "insert into t values(1)")
+                self.arrive(1, 3)
+                if folder == "apart":
+                    self.lab.cut(3)
+                must("sh", "-ec", "mkdir $0; mv c.db* $0", folder, cwd=self.path(3))
+                self.execute(writer, "insert into t values(randomblob(30000))")
+            self.lab.heal()
+
+            def state():
+                with tempfile.TemporaryDirectory() as copy:
+                    e2e.run("cp", "-rT", self.path(2, folder), copy)
+                    with contextlib.closing(sqlite3.connect(copy + "/c.db")) as database:
+                        with contextlib.suppress(sqlite3.DatabaseError):
+                            return database.execute("select count(*) from t union all "
+                                                    "select * from pragma_integrity_check").fetchall()
+            wait_until(lambda: not glob.glob(self.path(1, "c.db*")) and state() == [(2,), ("ok",)], 15, folder)
+
+    def test_the_log_of_an_idle_database_is_not_applied_to_what_another_host_has_committed(self):
+        self.use(1, "pragma journal_mode=wal", "create table t(x)")
+        self.arrive(1, 3)
+        self.lab.cut(3)
+        self.addCleanup(self.lab.heal)
+        with self.start(1) as idle:
+            self.execute(idle, "insert into t values('desktop')")
+            self.use(3, "insert into t values('laptop')")
+            self.lab.heal()
+            wait_until(lambda: os.path.getsize(self.path(3, "c.db-wal")) > 0, 10, "the log of the database")
+            self.arrive(1, 3)
+            self.use(3, "select * from t")
+            self.arrive(3, 1)
+            self.execute(idle, "insert into t values('later')")
+        self.assertEqual(self.rows(), {"desktop", "laptop", "later"})
+
+
+class Roaming(Near):
+    options = ("--roaming",)  # host 1 is near
+
+    # Between near hosts, the second program would find the database locked.
     def test_an_idle_database_keeps_the_commit_of_another_host(self):
         self.use(1, "pragma journal_mode=wal", "create table t(x)")
         with self.start(1) as idle:
@@ -201,28 +255,6 @@ class Near(LabTest):
         self.use(1, "select * from t")
         self.assertEqual(self.rows(), {"first", "second"})
 
-    def test_a_log_that_was_moved_with_its_database_still_ends(self):
-        self.addCleanup(self.lab.heal)
-        for folder in ("together", "apart"):
-            self.use(1, "pragma journal_mode=wal", "create table t(x)", "create index i on t(x)")
-            with self.start(1) as writer:
-                self.execute(writer, "insert into t values(1)")
-                self.arrive(1, 3)
-                if folder == "apart":
-                    self.lab.cut(3)
-                must("sh", "-ec", "mkdir $0; mv c.db* $0", folder, cwd=self.path(3))
-                self.execute(writer, "insert into t values(randomblob(30000))")
-            self.lab.heal()
-
-            def state():
-                with tempfile.TemporaryDirectory() as copy:
-                    e2e.run("cp", "-rT", self.path(2, folder), copy)
-                    with contextlib.closing(sqlite3.connect(copy + "/c.db")) as database:
-                        with contextlib.suppress(sqlite3.DatabaseError):
-                            return database.execute("select count(*) from t union all "
-                                                    "select * from pragma_integrity_check").fetchall()
-            wait_until(lambda: not glob.glob(self.path(1, "c.db*")) and state() == [(2,), ("ok",)], 15, folder)
-
     def test_a_database_that_was_linked_once(self):
         self.use(1, "pragma journal_mode=wal", "create table t(x)")
         with self.start(1) as idle:
@@ -234,26 +266,6 @@ class Near(LabTest):
             self.use(3, "insert into t values('laptop')")
             self.arrive(3, 1)
         self.assertEqual(self.rows(), {"desktop", "laptop"})
-
-    def test_the_log_of_an_idle_database_is_not_applied_to_what_another_host_has_committed(self):
-        self.use(1, "pragma journal_mode=wal", "create table t(x)")
-        self.arrive(1, 3)
-        self.lab.cut(3)
-        self.addCleanup(self.lab.heal)
-        with self.start(1) as idle:
-            self.execute(idle, "insert into t values('desktop')")
-            self.use(3, "insert into t values('laptop')")
-            self.lab.heal()
-            wait_until(lambda: os.path.getsize(self.path(3, "c.db-wal")) > 0, 10, "the log of the database")
-            self.arrive(1, 3)
-            self.use(3, "select * from t")
-            self.arrive(3, 1)
-            self.execute(idle, "insert into t values('later')")
-        self.assertEqual(self.rows(), {"desktop", "laptop", "later"})
-
-
-class Roaming(Near):
-    options = ("--roaming",)  # host 1 is near
 
 
 if __name__ == "__main__":

@@ -35,6 +35,23 @@ class Mounted(WithLocalFolders):
         self.sh(2, "sed -i s/first/two/ app/.env")
         self.show("one", "two", "first")
 
+    def remove_everywhere(self):
+        for host in 3, 2, 1:
+            self.lists(host, "", "app")
+            self.sh(host, "rm -r app")
+        for host in self.lab.each():
+            self.lists(host, "")
+
+    def test_a_removed_folder_stays_for_the_files_of_other_hosts(self):
+        self.diverge()
+        self.sh(1, "rm -r app")
+        self.sh(1, "kinfs sync")
+        self.show(None, "two", "first")
+        self.lists(1, "")
+        self.sh(1, "mkdir app; echo code >app/main.py")
+        self.lists(2, "app", ".env", "main.py")
+        self.show(None, "two", "first")
+
     def test_hosts_that_are_apart_make_no_conflict_until_the_rule_ends(self):
         self.lab.cut(2)
         self.diverge()
@@ -85,9 +102,7 @@ class Mounted(WithLocalFolders):
         self.sh(1, "kinfs restore app/.env")
         self.sh(2, f"kinfs restore --at '{then}' app/.env")
         self.show("one", "two", "first")
-        self.sh(3, "rm -r app")
-        for host in self.lab.each():
-            self.lists(host, "")
+        self.remove_everywhere()
         self.sh(2, "kinfs restore app")
         self.show(None, "two", None)
         self.sh(1, "kinfs restore app")
@@ -96,9 +111,7 @@ class Mounted(WithLocalFolders):
 
     def test_restored_files_outlast_their_rule(self):
         self.diverge()
-        self.sh(3, "rm -r app")
-        for host in 1, 2:
-            self.lists(host, "")
+        self.remove_everywhere()
         self.sh(1, "kinfs restore app")
         self.lists(2, "", "app")
         self.sh(2, "kinfs restore app")
@@ -121,12 +134,13 @@ class Mounted(WithLocalFolders):
     def test_another_user_removes_and_reads_no_more_than_by_hand(self):
         self.sh(1, "chmod 777 .; mkdir mine; echo open >mine/.env; chmod 600 mine/.env; echo secret >mine/.env")
         wait_until(lambda: "mine/.env" in self.sh(2, "kinfs per-host --list ."), 10, "the file on host 2")
-        self.assertIn("not empty", self.sh(2, "rmdir mine", ATTENTION, BERT))
         past = self.path(2, "mine/.env").replace(self.lab.at(2), self.lab.at(2, ".kinfs", "versions"))
         self.assertIn("secret", self.sh(2, f"cat {past}/*-host1"))
         self.assertEqual(self.sh(2, f"cat {past}/* 2>/dev/null || true", user=BERT), "")
         self.sh(2, "kinfs per-host app/other", REFUSED, BERT)
-        self.sh(2, "rmdir mine")
+        self.sh(2, "rmdir mine", user=BERT)
+        self.sh(2, "kinfs sync")
+        wait_until(lambda: self.sh(1, "cat mine/.env || true") == "secret\n", 15, "the file on host 1")
 
     def test_the_history_shows_no_shared_version_behind_a_closed_own_file(self):
         time.sleep(2.1)  # tidy: allow sleep, a time of the history has whole seconds

@@ -108,6 +108,22 @@ class FullDisk(Shortly):
         self.says(one.run("kinfs", "umount", SHARED), UNREACHABLE, "lost", "precious")
         self.assertEqual(glob.glob(one.path("/run/kinfs-lost.*")), [])
 
+    def test_a_shell_hears_of_a_full_disk(self):
+        one = self.hosts[1]
+        self.init(one, "--mount", SHARED)
+        write(self.on(one, "note"), "old\n")
+        one.run("dd", "if=/dev/zero", "of=/var/lib/kinfs/full", "bs=1M")
+        wait_until(lambda: one.run("bash", "-c", f"echo new >>{SHARED}/note").returncode != 0, 5, "an error")
+        shown = read(self.on(one, "note"))
+        self.assertIn(b"No space left", one.run("bash", "-c", f"echo more >>{SHARED}/note").stderr)
+        self.assertEqual(read(self.on(one, "note")), shown)
+        one.must("bash", "-c", f": >{SHARED}/empty")
+        wait_until(lambda: "failed_writes" in str(one.status()["problems"]), 15, lambda: str(one.status()))
+        self.says(one.run("kinfs", "sync"), ATTENTION, "full disk")
+        os.unlink(one.path("/var/lib/kinfs/full"))
+        one.must("bash", "-c", f"echo again >>{SHARED}/note")
+        self.assertEqual(read(self.on(one, "note")), shown + b"again\n")
+
     def test_the_database_leaves_room_for_removals(self):
         """It writes each value twice, and the second time only after it has taken the value."""
         one = self.hosts[1]

@@ -43,6 +43,10 @@ gtest_discover_tests(local_test PROPERTIES TIMEOUT 120)
 target_sources(local_test PRIVATE far_clocks_test.cc linked_databases_test.cc undone_versions_test.cc
                own_files_test.cc)
 
+add_executable(safe_saves_test fake_client.cc unread_versions_test.cc choice_test.cc room_check_test.cc)
+target_link_libraries(safe_saves_test PRIVATE kinfs_settle GTest::gtest GTest::gtest_main)
+gtest_discover_tests(safe_saves_test PROPERTIES TIMEOUT 120)
+
 # Not a test: mounts the file layer over the fake ring, to try programs and to measure the kernel's share.
 add_executable(mount_fake EXCLUDE_FROM_ALL fake_client.cc mount_fake.cc)
 target_link_libraries(mount_fake PRIVATE kinfs_fuse fmt::fmt Threads::Threads)

@@ -26,6 +26,7 @@ class MenderDaemon : public MenderHost {
     return out;
   }
   std::optional<std::size_t> turn(std::uint16_t /*partition*/) override { return 0; }
+  std::vector<ReadingHost> members() override { return hosts; }
   void ask_others(bool /*on*/) override {}
 
   Result<void> save(const Batch& batch, Mender& mender) {
@@ -34,6 +35,7 @@ class MenderDaemon : public MenderHost {
   }
 
   MemStore rows;
+  std::vector<ReadingHost> hosts{{NodeId{1}, "host1"}, {NodeId{2}, "host2"}, {NodeId{3}, "host3"}};
 };
 
 }  // namespace kinfs::fs::test

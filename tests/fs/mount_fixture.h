@@ -5,6 +5,7 @@
 
 #include <algorithm>
 #include <functional>
+#include <map>
 #include <memory>
 #include <string>
 #include <vector>
@@ -32,7 +33,8 @@ namespace kinfs::fs::test {
 
 inline constexpr OpenFlags kAppend{false, true, false, false};
 
-/// Threads 10..19 are one process, 20..29 another.
+/// Threads 10..19 are one process, 20..29 another. Each process has an executable of its own, but for those of
+/// `executables`.
 class TestEnv : public Env {
  public:
   explicit TestEnv(FakeCluster& cluster) : cluster_(cluster) {}
@@ -40,10 +42,14 @@ class TestEnv : public Env {
   std::int64_t real_ms() override { return mono_ms() + missed_ms; }
   std::int64_t wall_ns() override { return (cluster_.now_ms() + skew_ms) * 1'000'000 + ++calls_; }
   std::optional<ProcessId> process_of(std::uint32_t thread) override { return ProcessId{thread / 10}; }
+  std::string executable_of(std::uint32_t thread) override {
+    return executables.try_emplace(thread / 10, std::to_string(thread / 10)).first->second;
+  }
   bool has_ended(const ProcessId& process) override { return process.number >= first_ended; }
   void report(const std::string& words) override { reports.push_back(words); }
   ~TestEnv() override { EXPECT_EQ(reports, std::vector<std::string>()); }
 
+  std::map<std::uint32_t, std::string> executables;  // by process
   std::int64_t missed_ms = 0;
   std::vector<std::string> reports;  // a test that expects some takes them out
   std::uint32_t first_ended = UINT32_MAX;  // of the processes
@@ -118,7 +124,7 @@ class Mount {
     return Open{created->found.attr.node, created->opened.handle};
   }
   Result<std::size_t> write_at(const Open& file, std::uint64_t offset, std::string data, bool append = false) {
-    return cluster.wait(fs.write(file.handle, offset, std::move(data), append));
+    return cluster.wait(fs.write(file.handle, offset, std::move(data), append, caller));
   }
   std::string read_at(const Open& file, std::uint64_t offset = 0, std::size_t size = 1 << 20) {
     auto bytes = cluster.wait(fs.read(file.handle, offset, size));
@@ -160,7 +166,7 @@ class Mount {
   Result<Unit> rm(const std::string& path) {
     auto parent = parent_of(path);
     if (!parent) return pass(std::move(parent));
-    return cluster.wait(fs.unlink(*parent, name_in(path)));
+    return cluster.wait(fs.unlink(*parent, name_in(path), caller));
   }
   Result<Unit> rmdir(const std::string& path) {
     auto parent = parent_of(path);

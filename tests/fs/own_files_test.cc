@@ -41,9 +41,6 @@ class OwnFiles : public Hosts {
     for (const auto& name : host.ls("p")) out.insert(host.read("p/" + name));
     return out;
   }
-  Result<Unit> rmdir(Mount& host, bool may_unlink) {
-    return cluster.wait(host.fs.rmdir(kRootNode, "p", [=](auto&&...) { return may_unlink; }));
-  }
   Row row() {
     for (const auto& [key, one] : cluster.rows(2)) {
       if (name_of(key.sort_key) == ".env") return one;
@@ -149,28 +146,47 @@ TEST_F(OwnFiles, AFullDiskStillTakesARemoval) {
   EXPECT_EQ(b.read("p/.env"), "first");
 }
 
-TEST_F(OwnFiles, TheirFolderTakesAllVersionsAlong) {
+TEST_F(OwnFiles, ARemovedFolderStaysForTheHostsThatShowAFileInIt) {
   diverge();
-  MUST(a.rm("p/.env"));
-  REFUSED(rmdir(a, false), Errc::kNotEmpty);
+  MUST(a.remove_all("p"));
+  mend();
+  later();
+  EXPECT_EQ(a.ls(), Names{});
   EXPECT_EQ(b.read("p/.env"), "of b");
-  MUST(rmdir(a, true));
+  EXPECT_EQ(c.read("p/.env"), "first");
+  MUST(b.remove_all("p"));
+  mend();
+  later();
+  EXPECT_EQ(b.ls(), Names{});
+  EXPECT_EQ(c.read("p/.env"), "first");
+  MUST(c.remove_all("p"));
   mend();
   agree({});
   EXPECT_FALSE(row().is_live());
   EXPECT_FALSE(has_own_files(row()));
 }
 
-TEST_F(OwnFiles, ALateSaveBringsTheFolderBack) {
+TEST_F(OwnFiles, TheyOutlastAFolderThatIsRemovedAndMadeAgain) {
+  diverge();
+  MUST(a.remove_all("p"));
+  MUST(a.mkdir("p"));
+  MUST(a.write("p/code", "new"));
+  mend();
+  agree({"p"});
+  EXPECT_EQ(a.ls("p"), Names{"code"});
+  EXPECT_EQ(b.read("p/.env"), "of b");
+  EXPECT_EQ(c.read("p/.env"), "first");
+}
+
+TEST_F(OwnFiles, ALateSaveBringsTheFolderBackForItsHost) {
   diverge();
   cut(b);
-  MUST(a.rm("p/.env"));
-  MUST(rmdir(a, true));
+  MUST(a.remove_all("p"));
   MUST(b.write("p/.env", "late"));
   heal();
   mend();
   EXPECT_EQ(b.read("p/.env"), "late");
-  EXPECT_EQ(a.ls("p"), Names{});
+  EXPECT_EQ(a.ls(), Names{});
 }
 
 TEST_F(OwnFiles, TheEndOfTheRuleMakesSiblings) {

@@ -143,6 +143,11 @@ std::optional<Error> Room::admit(const BlockKey& key) {
 
 StoreUsage Room::usage_for_programs() const {
   auto usage = core_.store.usage();
+  const auto has_room = [this](NodeId host) {
+    return host != core_.config.self && !core_.placement.head().roams(host) && core_.peers.healthy(host) &&
+           !core_.is_full(host);
+  };
+  usage.others_have_room = !core_.roams() && std::ranges::any_of(core_.placement.hosts(), has_room);
   if (!may_evict() || usage.total_bytes == 0) return usage;
   constexpr std::uint16_t kSamples = 32;
   std::uint64_t reached = 0;
@@ -151,6 +156,13 @@ StoreUsage Room::usage_for_programs() const {
   const auto staying = pinned_bytes_ + core_.store.hint_count(kJournal) * BlockTree::kLeafBytes;
   const auto evictable = (usage.block_bytes - std::min(usage.block_bytes, staying)) / kSamples * reached;
   usage.free_bytes = std::min(usage.total_bytes, usage.free_bytes + evictable);
+  const auto room = [&usage](std::uint64_t reserves) {
+    return usage.free_bytes - std::min(usage.free_bytes, left_free_by_write(usage.total_bytes, reserves, 0));
+  };
+  if (evictable != 0) usage.room_for_rows = std::max(usage.room_for_rows, room(kBlockReserves));
+  // The blocks of the journal can go once they have arrived, so a file may be larger than this disk.
+  const bool is_sending = reached != 0 && !core_.journal_waits();
+  usage.room_for_blocks = is_sending && usage.room_for_rows != 0 ? UINT64_MAX : room(kBlockReserves);
   return usage;
 }
 

@@ -45,6 +45,13 @@ Left waiting_for(const std::string& words, std::uint64_t count, const std::strin
   return {fmt::format("{}, but {} has a full disk; make room on that host", words, full), true, true, count};
 }
 
+/// A mount keeps the changes that a full disk refuses in memory, and offers them again each second.
+Left left_refused(const Status& status, Session& /*session*/) {
+  if (refusing_self(status).empty()) return {};
+  return {status.node.name + " has a full disk and refuses changes, which are lost if its mount ends; make room there",
+          true};
+}
+
 Left left_withheld(const Status& status, Session& session) {
   if (status.withheld == 0) return {};
   if (session.mount().empty()) return {withheld_words(status), true, true};
@@ -110,9 +117,7 @@ Left print_limits(const Status& status, Session& /*session*/) {
   if (away.size() == 1) complain(away.front() + " is away; changes are exchanged when it is back");
   if (away.size() > 1)
     complain(fmt::format("{} are away; changes are exchanged when they are back", fmt::join(away, ", ")));
-  if (status.disk.full) {
-    complain(status.node.name + " has a full disk; files that programs could not save are not included");
-  }
+  if (status.disk.full) complain(status.node.name + " has a full disk; writes that have failed are not included");
   for (const auto& h : status.hosts) {
     if (h.full && !h.roaming)
       complain(h.name + " gets no large files until its disk has room; `kinfs copies` shows which have fewer copies");
@@ -254,9 +259,10 @@ bool print_mount_troubles(const SyncOptions& options) {
 int sync(const SyncOptions& options) {
   std::map<std::string, std::uint64_t> answers;
   const auto to_get = [&answers](const Status& status, Session&) { return left_to_get(status, answers); };
-  const int code = wait_for_all([&] { return session_for(options); },
-                                {AmongLaptops(), left_to_give, to_get, CatchingUp(), pins_part(), left_withheld,
-                                 copies_part(), choosing_part(), left_to_fetch, room_part(), print_limits});
+  const int code =
+      wait_for_all([&] { return session_for(options); },
+                   {AmongLaptops(), left_to_give, to_get, CatchingUp(), pins_part(), left_withheld, copies_part(),
+                    choosing_part(), left_to_fetch, room_part(), left_refused, print_limits});
   if (code == kExitDone) print_conflict_count(options);
   return print_mount_troubles(options) && code == kExitDone ? kExitAttention : code;
 }

@@ -97,6 +97,13 @@ std::optional<std::size_t> TreeCare::turn(std::uint16_t partition) {
       std::count_if(owners.begin(), self, [this](NodeId owner) { return !silent_.contains(owner); }));
 }
 
+std::vector<fs::ReadingHost> TreeCare::members() {
+  std::vector<fs::ReadingHost> out;
+  if (!access_.node().knows_members()) return out;
+  for (const auto& member : access_.node().members()) out.push_back({member.node, member.name});
+  return out;
+}
+
 bool TreeCare::has(std::uint16_t partition) {
   return asking_others_ == 0 && turn(partition) && access_.node().incomplete() == 0 &&
          !access_.node().layouts().changing();

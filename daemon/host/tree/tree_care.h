@@ -45,6 +45,7 @@ class TreeCare : public Service, public cluster::RequestClient, private fs::Mend
   const Reader& store() override { return access_.store(); }
   std::vector<fs::RowId> names_of(const fs::DirectoryId& directory) override { return index_.names_of(directory); }
   std::optional<std::size_t> turn(std::uint16_t partition) override;
+  std::vector<fs::ReadingHost> members() override;
   void ask_others(bool on) override { asking_others_ += on ? 1 : -1; }
   bool may_renumber(const Version& version) override;
   bool has_made(const Version& version) override { return version.dot.node == access_.node().self(); }

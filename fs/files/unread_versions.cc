@@ -1,0 +1,111 @@
+#include "fs/files/unread_versions.h"
+
+#include <algorithm>
+#include <utility>
+#include <vector>
+
+#include "fs/format/database_names.h"
+#include "fs/format/keys.h"
+#include "fs/merge/lock_files.h"
+#include "fs/merge/on_top.h"
+
+namespace kinfs::fs {
+namespace {
+
+constexpr std::int64_t kRememberGoneMs = 600'000;  // markers are forgotten about then
+constexpr std::size_t kMostGoneBytes = 8 << 20;
+constexpr std::size_t kGoneRowBytes = 2 << 10;  // without the value, which a state has three times
+
+/// Returns the marker that has taken the place of the version `ended`; null if the name has had another file since.
+const Version* marker_after(const RowState& row, const EventId& ended) {
+  const auto found = std::ranges::find_if(row.row.versions, [&](const Version& version) {
+    const auto recent = version.tombstone ? facts_of(version).recent : std::vector<Save>();
+    return !recent.empty() && recent.front().event == ended;
+  });
+  return found == row.row.versions.end() ? nullptr : &*found;
+}
+
+}  // namespace
+
+const UnreadVersions::Gone* UnreadVersions::note(const Located& what, bool is_removal) {
+  const auto& name = what.at.name;
+  if (!what.shown->plain || is_local(what.at.directory) || what.row->view.own_file) return nullptr;
+  if (is_lock_name(name) || database_of(name) != name || shared_.restored_names.contains(what.at)) return nullptr;
+  const auto row = what.shown->entry.body ? shared_.rows.known(body_of(what.shown->entry)) : what.row;
+  const auto* file = row && row->view.link_count <= 1 ? row->view.plain() : nullptr;
+  if (file == nullptr || file->entry.type != FileType::kRegular || file->entry.unreadable || file->entry.size == 0)
+    return nullptr;
+  gone_.put(what.at, {row, what.shown->version.event, shared_.env.real_ms(), is_removal},
+            kGoneRowBytes + 3 * file->version.value.size());
+  while (gone_.bytes() > kMostGoneBytes) gone_.erase(gone_.oldest().key);
+  return gone_.find(what.at);
+}
+
+bool UnreadVersions::moved(const Located& what, const Caller& mover) {
+  const auto* gone = note(what, /*is_removal=*/false);
+  if (gone == nullptr) return false;
+  if (shared_.rows.history().read_before(what.at, *gone->row, *gone->row->view.plain(), mover, false)) return true;
+  gone_.erase(what.at);
+  return false;
+}
+
+Task<Result<Unit>> UnreadVersions::keep(RowId at, Caller saver, std::optional<RowId> source) {
+  const auto* found = gone_.find(at);
+  if (found == nullptr) co_return Unit{};
+  const Gone gone = *found;
+  const auto& unread = *gone.row->view.plain();
+  const auto from = source ? shared_.rows.known(*source) : nullptr;
+  const auto* coming = from ? from->view.plain() : nullptr;
+  const bool comes_back =
+      coming != nullptr && (coming->entry.body ? shared_.rows.known(body_of(coming->entry)) == gone.row
+                                               : coming->entry.file_id == unread.entry.file_id);
+  const auto read =
+      comes_back ? std::nullopt : shared_.rows.history().read_before(at, *gone.row, unread, saver, gone.is_removal);
+  if (read) {
+    auto done = co_await put_back(at, gone, read->version.event);
+    if (!done) co_return done;
+  }
+  gone_.erase(at);
+  co_return Unit{};
+}
+
+/// The version takes the place of its marker, so the new file does not descend from it, and later edits of it stay
+/// here. It keeps its file id: a roaming host may not have the blocks to copy them.
+Task<Result<Unit>> UnreadVersions::put_back(RowId at, Gone gone, EventId read) {
+  auto& rows = shared_.rows;
+  const auto& unread = *gone.row->view.plain();
+  if (const auto tree = tree_of(unread.entry)) {
+    const std::vector trees(1, *tree);
+    const auto held_ms = co_await shared_.client.hold_trees(shared_.volume, trees);
+    if (!held_ms) co_return tl::unexpected<Error>(held_ms.error());
+    // Its blocks may have been reclaimed: see BlockHolder.
+    if (*held_ms != 0 && shared_.env.real_ms() - gone.since_ms > *held_ms / 2) co_return Unit{};
+  }
+  const auto lock = co_await rows.lock(at);
+  for (;;) {
+    auto row = co_await rows.row(at, Freshness::kRecent);
+    if (!row) co_return pass(std::move(row));
+    const auto* marker = marker_after(**row, gone.ended);
+    if (marker == nullptr) co_return Unit{};
+    auto entry = entry_on_top(unread.entry, &(*row)->view, nullptr);
+    entry.branch = Branch{unread.version.event, unread.version.hlc, unread.version.host, read, /*left=*/true};
+    const std::vector dots(1, marker->dot);
+    // Another host may have made a file over the marker already, which must not count as an edit of this version.
+    const Step step{.undone = {facts_of(*marker).self}, .placed = Hlc{marker->hlc.value + 1}};
+    auto version = rows.version(*row, dots, &unread, entry, step);
+    version.host = unread.version.host;
+    version.time_ns = unread.version.time_ns;
+    std::vector<RowChange> change;
+    change.push_back(rows.keeping_names(rows.row_put(*row, at.name, dots, std::move(version))));
+    auto done = co_await rows.put_over_known(at.directory, std::move(change));
+    if (!done) co_return pass(std::move(done));
+    if (!done->empty()) co_return Unit{};
+  }
+}
+
+void UnreadVersions::tick() {
+  const auto until_ms = shared_.env.real_ms() - kRememberGoneMs;
+  while (!gone_.empty() && gone_.oldest().value.since_ms < until_ms) gone_.erase(gone_.oldest().key);
+}
+
+}  // namespace kinfs::fs

@@ -1,0 +1,67 @@
+#include "fs/merge/choice.h"
+
+#include <algorithm>
+
+#include "fs/merge/lock_files.h"
+
+namespace kinfs::fs {
+namespace {
+
+/// Facts::undone means something else in a pointer, and lineages have no runs.
+bool can_be_chosen(const Shown& one) {
+  return one.entry.type != FileType::kDirectory && !one.entry.body && !one.entry.unreadable &&
+         !one.version.facts.empty();
+}
+
+/// Returns the earliest save that `known` lacks in the run of `last`, which `past` has seen. Other hosts may have any
+/// state of that run.
+Save first_unseen(Save last, const Facts& past, const Facts& known) {
+  const Save first{last.first_of_run(), last.run, last.hlc};
+  if (!known.has_seen(first)) return first;
+  for (const auto& save : past.recent) {
+    if (save.first_of_run() == first.event && !known.has_seen(save)) last = save;
+  }
+  return last;
+}
+
+}  // namespace
+
+const Shown* chosen_beside(const View& view, const Shown& leaving, std::string_view name) {
+  if (view.names.size() < 2 || view.own_file || is_lock_name(name) || !can_be_chosen(leaving)) return nullptr;
+  const auto found = std::ranges::find_if(
+      view.names, [&](const Shown& one) { return one.name != leaving.name && can_be_chosen(one); });
+  return found == view.names.end() ? nullptr : &*found;
+}
+
+std::vector<Save> saves_discarded(const View& view, const Shown& chosen, const std::vector<Dot>& dots) {
+  std::vector<Save> out;
+  if (!can_be_chosen(chosen)) return out;
+  std::vector<const Shown*> discarded;
+  for (const auto& one : view.names) {
+    if (one.name != chosen.name && can_be_chosen(one) && std::ranges::count(dots, one.version.dot) != 0)
+      discarded.push_back(&one);
+  }
+  Facts known;
+  known.see(chosen.facts);
+  // A version keeps only the last kMaxLineage of these, so the ones that protect it come last.
+  const auto add = [&](const Save& save) {
+    std::erase_if(out, [&](const Save& one) { return one.event == save.event; });
+    if (!known.has_seen(save)) out.push_back(save);
+  };
+  // A late change of attributes does not bring a discarded version back.
+  for (const auto* one : discarded) {
+    std::ranges::for_each(one->facts.content, add);
+    add(one->facts.self);
+  }
+  for (const auto* one : discarded) {
+    std::ranges::for_each(one->facts.undone, add);
+    Facts past;
+    past.see(one->facts);
+    for (const auto& last : past.seen) {
+      if (!known.has_seen(last)) add(first_unseen(last, one->facts, known));
+    }
+  }
+  return out;
+}
+
+}  // namespace kinfs::fs

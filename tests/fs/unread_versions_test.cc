@@ -1,0 +1,238 @@
+// Saves by another process, by a removal and by two renames leave a version that their user has not read.
+#include <set>
+
+#include "mount_fixture.h"
+
+namespace kinfs::fs::test {
+namespace {
+
+class Unread : public Hosts {
+ protected:
+  using Texts = std::multiset<std::string>;
+  void SetUp() override {
+    MUST(a.write("f", "base"));
+    later();
+  }
+  /// The next calls of `a` come from a new process.
+  void run(const std::string& executable) {
+    a.caller.thread += 10;
+    a.env.executables[a.caller.thread / 10] = executable;
+  }
+  void read_and_miss_an_edit(const std::string& path = "f", const std::string& edit = "unread") {
+    run("server");
+    ASSERT_EQ(a.read(path), "base");
+    MUST(b.write(path, edit));
+    later();
+  }
+  void save_as_word_does(const std::string& text) {
+    MUST(a.write("~new.tmp", text));
+    MUST(a.mv("f", "~old.tmp"));
+    MUST(a.mv("~new.tmp", "f"));
+    MUST(a.rm("~old.tmp"));
+  }
+  Texts texts(const std::string& folder = "") {
+    later();
+    Texts out;
+    const auto prefix = folder.empty() ? "" : folder + "/";
+    for (const auto& name : c.ls(folder)) out.insert(c.read(prefix + name));
+    return out;
+  }
+};
+
+TEST_F(Unread, ANewProcessOfTheProgramOverwrites) {
+  read_and_miss_an_edit();
+  a.env.first_ended = 0;
+  later(5000);
+  a.env.first_ended = UINT32_MAX;
+  run("server");
+  MUST(a.write("f", "mine"));
+  EXPECT_EQ(texts(), (Texts{"mine", "unread"}));
+  run("server");
+  MUST(a.write("f", "mine again"));
+  EXPECT_EQ(texts(), (Texts{"mine again", "unread"}));
+}
+
+TEST_F(Unread, ANewProcessOfTheProgramRenamesOver) {
+  read_and_miss_an_edit();
+  run("server");
+  MUST(a.write("new", "mine"));
+  MUST(a.mv("new", "f"));
+  EXPECT_EQ(texts(), (Texts{"mine", "unread"}));
+}
+
+TEST_F(Unread, TheLastReadOfTheProgramCounts) {
+  read_and_miss_an_edit();
+  run("server");
+  EXPECT_EQ(a.read("f"), "unread");
+  run("server");
+  MUST(a.write("f", "mine"));
+  EXPECT_EQ(texts(), Texts{"mine"});
+}
+
+TEST_F(Unread, TheReadOfAnotherProcessDoesNotSpeakForAnEditor) {
+  read_and_miss_an_edit();
+  const auto editor = a.caller;
+  run("server");
+  EXPECT_EQ(a.read("f"), "unread");
+  a.caller = editor;
+  MUST(a.write("f", "mine"));
+  EXPECT_EQ(texts(), (Texts{"mine", "unread"}));
+}
+
+TEST_F(Unread, AnotherProgramOrUserOverwritesBlindly) {
+  read_and_miss_an_edit();
+  run("compiler");
+  MUST(a.write("f", "built"));
+  EXPECT_EQ(texts(), Texts{"built"});
+  run("server");
+  a.caller.uid = 0;
+  MUST(a.write("f", "of root"));
+  EXPECT_EQ(texts(), Texts{"of root"});
+}
+
+TEST_F(Unread, InARepositoryOnlyTheProcessCounts) {
+  MUST(a.mkdir(".git"));
+  MUST(a.mkdir(".git/logs"));
+  MUST(a.write(".git/logs/HEAD", "base"));
+  later();
+  read_and_miss_an_edit(".git/logs/HEAD");
+  run("server");
+  MUST(a.write(".git/logs/HEAD", "mine"));
+  EXPECT_EQ(texts(".git/logs"), Texts{"mine"});
+}
+
+TEST_F(Unread, ASaveByTwoRenames) {
+  read_and_miss_an_edit();
+  save_as_word_does("mine");
+  EXPECT_EQ(texts(), (Texts{"mine", "unread"}));
+  EXPECT_EQ(c.read("f"), "mine");
+  EXPECT_TRUE(c.ls().back().starts_with("f.+host2-"));
+  save_as_word_does("mine again");
+  EXPECT_EQ(texts(), (Texts{"mine again", "unread"}));
+  EXPECT_EQ(c.read("f"), "mine again");
+}
+
+TEST_F(Unread, ASaveByARemoval) {
+  const std::string large(3 * kBlockBytes, 'u');
+  read_and_miss_an_edit("f", large);
+  MUST(a.rm("f"));
+  const auto file = a.create("f", /*exclusive=*/true).value();
+  MUST(a.write_at(file, 0, "mine"));
+  MUST(a.close(file));
+  EXPECT_TRUE(texts() == (Texts{"mine", large}));
+}
+
+TEST_F(Unread, ASaveBesideABackup) {
+  read_and_miss_an_edit();
+  MUST(a.mv("f", "f~"));
+  MUST(a.write("f", "mine"));
+  MUST(a.rm("f~"));
+  EXPECT_EQ(texts(), (Texts{"mine", "unread"}));
+}
+
+TEST_F(Unread, ASaveByAnExchange) {
+  read_and_miss_an_edit();
+  MUST(a.write("new", "mine"));
+  MUST(a.mv("new", "f", {.exchange = true}));
+  MUST(a.rm("new"));
+  EXPECT_EQ(texts(), (Texts{"mine", "unread"}));
+}
+
+TEST_F(Unread, AFileThatHasHadASecondName) {
+  MUST(cluster.wait(a.fs.link(a.node_of("f").value(), kRootNode, "g", a.caller)));
+  MUST(a.rm("g"));
+  later();
+  read_and_miss_an_edit();
+  MUST(a.rm("f"));
+  MUST(a.write("f", "mine"));
+  EXPECT_EQ(texts(), (Texts{"mine", "unread"}));
+}
+
+TEST_F(Unread, RmAndThenCpFromACopy) {
+  read_and_miss_an_edit();
+  run("rm");
+  MUST(a.rm("f"));
+  EXPECT_EQ(texts(), Texts{});
+  run("server");
+  MUST(a.write("f", "mine"));
+  EXPECT_EQ(texts(), (Texts{"mine", "unread"}));
+}
+
+TEST_F(Unread, ALaterEditReplacesTheVersionThatCameBack) {
+  read_and_miss_an_edit();
+  cut(b);
+  MUST(b.write("f", "unread, and more"));
+  save_as_word_does("mine");
+  heal();
+  EXPECT_EQ(texts(), (Texts{"mine", "unread, and more"}));
+}
+
+TEST_F(Unread, SavesOfWhatWasReadLeaveNoSibling) {
+  for (const std::string round : {"1", "2"}) {
+    MUST(b.write("f", "of b " + round));
+    later();
+    EXPECT_EQ(a.read("f"), "of b " + round);
+    save_as_word_does("first " + round);
+    save_as_word_does("second " + round);
+    MUST(a.rm("f"));
+    MUST(a.write("f", "third " + round));
+    EXPECT_EQ(texts(), Texts{"third " + round});
+  }
+}
+
+TEST_F(Unread, APersonMovesItAwayAndAProgramSaves) {
+  read_and_miss_an_edit();
+  const auto editor = a.caller;
+  run("mv");
+  MUST(a.mv("f", "kept"));
+  a.caller = editor;
+  MUST(a.write("f", "mine"));
+  agree({"f", "kept"});
+}
+
+TEST_F(Unread, AFileThatComesBackIsNotDoubled) {
+  read_and_miss_an_edit();
+  MUST(a.mv("f", "g"));
+  MUST(a.mv("g", "f"));
+  EXPECT_EQ(texts(), Texts{"unread"});
+}
+
+TEST_F(Unread, ADatabaseProgramRemovesOnlyALogThatItKnows) {
+  const OpenFlags both{.read = true, .write = true};
+  const auto database = a.open("f", both).value();
+  MUST(a.write("f-wal", "first commit"));
+  later();
+  EXPECT_EQ(b.read("f-wal"), "first commit");
+  MUST(b.write("f-wal", "first commit, second commit"));
+  later();
+  MUST(a.rm("f-wal"));
+  everywhere("f-wal", "first commit, second commit");
+  MUST(a.rm("f-wal"));
+  MUST(a.close(database));
+  agree({"f"});
+}
+
+TEST_F(Unread, LinkersOnTwoHostsReplaceALibraryInTurn) {
+  run("linker");
+  EXPECT_EQ(a.read("f"), "base");
+  MUST(b.rm("f"));
+  MUST(b.write("f", "linked by b"));
+  later();
+  run("linker");
+  MUST(a.rm("f"));
+  MUST(a.write("f", "linked by a"));
+  EXPECT_EQ(texts(), Texts{"linked by a"});
+}
+
+TEST_F(Unread, ACheckoutReplacesAFileThatAnEarlierRunHasRead) {
+  MUST(a.write("index", "index"));
+  read_and_miss_an_edit();
+  run("server");
+  EXPECT_EQ(a.read("index"), "index");
+  MUST(a.rm("f"));
+  MUST(a.write("f", "checked out"));
+  EXPECT_EQ(texts(), (Texts{"checked out", "index"}));
+}
+
+}  // namespace
+}  // namespace kinfs::fs::test
