@@ -15,7 +15,7 @@ add_library(kinfs_simulation STATIC
 target_sources(kinfs_simulation PRIVATE verdict.cc scenario_files.cc disk_truth.cc copy_checker.cc scenario_copies.cc
                                         decay.cc cases.cc crowding.cc scenario_room.cc)
 target_sources(kinfs_simulation PRIVATE project.cc)
-target_sources(kinfs_simulation PRIVATE settings.cc)
+target_sources(kinfs_simulation PRIVATE settings.cc office.cc)
 target_link_libraries(kinfs_simulation PUBLIC kinfs_codec kinfs_mem_store kinfs_host kinfs_control
                       PRIVATE spdlog::spdlog)
 add_executable(kinfs-sim main.cc)
@@ -182,6 +182,8 @@ random_runs(disks --all --disks SEEDS 470003..470012 MORE_SEEDS 470013..470040 S
 random_runs(projects --all SEEDS 600001..600010 MORE_SEEDS 600011..600060 SEARCH 600001..600200
             BUGS show-removed-folders hide-local-files)
 random_runs(own_files --all MORE_SEEDS 600101..600140 SEARCH 600101..600300 BUGS mix-own-files leave-own-files)
+random_runs(office --all SEEDS 629001..629020 MORE_SEEDS 629021..629080 SEARCH 629001..629400
+            BUGS forget-programs lose-unread forget-choices take-own-files)
 random_runs(imports --imports SEEDS 1..30 MORE_SEEDS 31..60 SEARCH 1..100 BUGS import-over empty-local-copies)
 random_runs(links --links SEEDS 1..100 MORE_SEEDS 101..200 SEARCH 1..2000
             BUGS drop-other-links forget-xattrs MORE_BUGS leave-late-edits)

@@ -152,6 +152,7 @@ Task<Unit> Programs::resolve(SimMount& mount) {
   if (!found || found->findings().conflicts().empty()) co_return Unit{};
   const auto& all = found->findings().conflicts();
   const auto& file = all.at(static_cast<int>(world_.between(0, all.size() - 1))).files(0);
+  if (Office::has(file.plain())) co_return Unit{};
   const auto kept = file.siblings(static_cast<int>(world_.between(0, file.siblings_size() - 1))).name();
   co_await rest(world_, world_.between(0, 300'000));
   *request.mutable_decision()->mutable_file() = file;

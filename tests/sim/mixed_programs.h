@@ -10,6 +10,7 @@
 
 #include "fs/watch/name_change.h"
 #include "sim/album.h"
+#include "sim/office.h"
 #include "sim/project.h"
 #include "sim/settings.h"
 
@@ -90,6 +91,11 @@ class Programs {
   /// Saves, removes or restores a file that each host has for itself, or changes its rule.
   Task<Unit> tinker(SimMount& mount) { return settings_.work(mount, &promises_.confirmed); }
   Settings& settings() { return settings_; }
+  /// Saves a document of the office.
+  Task<Unit> report(SimMount& mount) { return office_.edit(mount); }
+  /// Settles a conflict of the office.
+  Task<Unit> choose(SimMount& mount) { return office_.settle(mount); }
+  Office& office() { return office_; }
   /// The mount of `host` was given `row`.
   void shows(std::size_t host, const RowKey& key, const Row& row);
   /// Closes the diary's folder for good.
@@ -117,6 +123,7 @@ class Programs {
   Album album_{world_, habits_.links};
   Project project_{world_, {kOwner, kOwner, 9}, habits_.needs_fsync};
   Settings settings_{world_, album_, habits_.needs_fsync};
+  Office office_{world_, habits_.needs_fsync};
   Promises promises_;
   std::vector<std::string> last_scans_ = std::vector<std::string>(world_.hosts());
   std::uint64_t steps_ = 0;

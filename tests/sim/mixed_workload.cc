@@ -55,12 +55,14 @@ class Mix {
     kNewDisks,
     kLeaves,
     kOwnFiles,
+    kOffice,
     kParts
   };
   explicit Mix(std::uint64_t seed) : parts_(std::mt19937_64(seed)()) {
     if (!parts_[kEdits] && !parts_[kDiary]) parts_.set(kScans);
     if (seed < kFirstWithRivals) parts_ &= (1U << kLocks) - 1;
     if (seed < kFirstSeedWithOwnFiles) parts_.reset(kOwnFiles);
+    if (seed < kFirstSeedWithOffice) parts_.reset(kOffice);
     if (!parts_[kJoins]) parts_.reset(kLeaves);  // a fixed list of hosts cannot change
     if (seed < kFirstSeedOfAll) parts_ &= (1U << kRestores) - 1;
   }
@@ -72,7 +74,7 @@ class Mix {
         "large files", "leases",        "roaming",    "upkeep",       "joins",         "cuts",        "crashes",
         "power cuts",  "pauses",        "full disks", "wrong clocks", "clock jumps",   "bad network", "locks",
         "database",    "local folders", "modes",      "restores",     "short history", "far clocks",  "forgets",
-        "rot",         "new disks",     "leaves",     "own files"};
+        "rot",         "new disks",     "leaves",     "own files",    "office"};
     std::string out = "this run has";
     for (std::size_t part = 0; part < kParts; ++part) out += parts_[part] ? fmt::format(" [{}]", kNames[part]) : "";
     return out;
@@ -172,6 +174,8 @@ bool MixedRun::set_up() {
   if (mix_.has_rivals() && !programs_.set_up_rivals(*current_.front())) return false;
   if (mix_[Mix::kRestores] && !programs_.album().set_up(*current_.front())) return false;
   if (mix_[Mix::kOwnFiles] && !programs_.settings().set_up(*current_.front())) return false;
+  const std::vector mounts(current_.begin(), std::ranges::find(current_, nullptr));
+  if (mix_[Mix::kOffice] && !programs_.office().set_up(mounts)) return false;
   if (has_project_ && !programs_.project().set_up(*current_.front())) return false;
   world_.run_until(world_.now_us() + 4'000'000);
   return true;
@@ -202,6 +206,8 @@ void MixedRun::start_programs(SimMount& mount) {
   start(mix_[Mix::kLocks], &Programs::tally);
   start(mix_[Mix::kLocalFolders], &Programs::build);
   start(mix_[Mix::kOwnFiles], &Programs::tinker);
+  start(mix_[Mix::kOffice], &Programs::report);
+  start(mix_[Mix::kOffice], &Programs::choose);
   start(has_project_, &Programs::develop);
   start(mix_[Mix::kDatabase], is_keeper ? &Programs::keep_catalogue : &Programs::visit_catalogue);
   start(mix_[Mix::kModes], is_keeper ? &Programs::lock_away : &Programs::tidy_modes);
@@ -318,6 +324,7 @@ void MixedRun::judge_lines(RunResult* result) {
     if (file->second.find('.') == Bytes::npos && !closed_.contains(file->second))
       world_.complaints.insert("the close of " + name + " is never told");
   }
+  programs_.office().judge(files);
   judge_rivals(files);
 }
 

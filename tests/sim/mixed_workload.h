@@ -9,6 +9,7 @@
 //  - a line in a local folder is on its own host, and reaches no other;
 //  - a removed folder comes back only on the hosts that have local files in it (project.h);
 //  - each host keeps its own files, which are siblings once their rule has ended (settings.h);
+//  - no save destroys a version that its program has not read, and each chosen version stays (office.h);
 //  - no watcher hears of the close of a scan that its program still writes, and each whole scan that has kept its name
 //    has had a version that says that it is closed;
 //  - a line that `kinfs forget` has taken is in no history;
@@ -28,6 +29,8 @@ inline constexpr std::uint64_t kFirstSeedWithDisks = 453'500;
 inline constexpr std::uint64_t kFirstSeedWithProject = 600'000;
 /// From this seed on, half of the runs have files for each host (settings.h).
 inline constexpr std::uint64_t kFirstSeedWithOwnFiles = 600'000;
+/// From this seed on, half of the runs have an office (office.h).
+inline constexpr std::uint64_t kFirstSeedWithOffice = 629'000;
 
 /// The same options give the same run.
 RunResult run_mixed(RunOptions options);

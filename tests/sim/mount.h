@@ -107,16 +107,23 @@ class MountClient : public cluster::RequestClient {
 /// The clocks of a simulated host. Each thread is a process.
 class MountEnv : public fs::Env {
  public:
+  /// Each thread is a process with an executable of its own, but those from this one on all run one file server.
+  static constexpr std::uint32_t kFirstOfServer = 1'000'000;
   MountEnv(World& world, std::size_t host) : world_(world), host_(host) {}
   std::int64_t mono_us() override { return world_.clock_us(host_); }
   std::int64_t wall_ns() override { return world_.wall_ms(host_) * 1'000'000; }
   std::optional<fs::ProcessId> process_of(std::uint32_t thread) override { return fs::ProcessId{thread}; }
+  std::string executable_of(std::uint32_t thread) override {
+    if (world_.bug() == PlantedBug::kForgetReads) return std::to_string(++lookups_);
+    return std::to_string(world_.bug() == kForgetPrograms ? thread : std::min(thread, kFirstOfServer));
+  }
   bool has_ended(const fs::ProcessId& /*process*/) override { return world_.bug() == PlantedBug::kForgetReads; }
   void report(const std::string& words) override { world_.complaints.insert(words); }
 
  private:
   World& world_;
   std::size_t host_;
+  std::uint64_t lookups_ = 0;
 };
 
 /// A mounted directory, with names where the kernel has node ids. Directories are named by their node.

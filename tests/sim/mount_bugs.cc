@@ -8,6 +8,23 @@ namespace kinfs::sim {
 
 using cluster::PlantedBug;
 
+namespace {
+
+void forget_undone(Version& version) {
+  auto facts = fs::decode_facts(version);
+  if (!facts) return;
+  facts->undone.clear();
+  version.facts = fs::encode(*facts);
+}
+
+bool is_put_back(const Version& version) {
+  const auto branch = version.tombstone ? std::nullopt : fs::decode_entry(version.value).value_or(fs::Entry{}).branch;
+  const auto facts = fs::facts_of(version);
+  return branch && branch->left && !version.tree && facts.undone.size() == 1 && facts.placed > facts.undone[0].hlc;
+}
+
+}  // namespace
+
 void MountBugs::spoil_file(Version* version) const {
   if (auto entry = fs::decode_entry(version->value); entry && bug_ == PlantedBug::kForgetBranches) {
     entry->branch.reset();
@@ -42,6 +59,8 @@ std::optional<MountBugs::Extra> MountBugs::spoil(const Bytes& partition_key, std
       put.add.front().value = fs::encode(attributes);
     }
     if (fs::name_of(put.sort_key).empty() || put.add.empty()) continue;
+    if (bug_ == kForgetChoices) std::ranges::for_each(put.add, forget_undone);
+    if (bug_ == kLoseUnread && is_put_back(put.add.front())) put.add.front().value = fs::encode(fs::Entry{});
     if (bug_ == PlantedBug::kDropSiblings) put.base.versions.clear();
     auto& version = put.add.front();
     if (bug_ == kImportOver && fs::facts_of(version).is_imported) put.base.versions.clear();

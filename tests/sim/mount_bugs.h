@@ -44,6 +44,14 @@ inline constexpr auto kShowRemovedFolders = cluster::PlantedBug{1020};
 inline constexpr auto kHideLocalFiles = cluster::PlantedBug{1021};
 /// All mounts take the own files of the first host for theirs.
 inline constexpr auto kMixOwnFiles = cluster::PlantedBug{1030};
+/// The removal of a folder takes the own files of other hosts along.
+inline constexpr auto kTakeOwnFiles = cluster::PlantedBug{1031};
+/// Only the reads of the saving process count, and not those of its program.
+inline constexpr auto kForgetPrograms = cluster::PlantedBug{1060};
+/// A version that a save has removed unread comes back without its bytes.
+inline constexpr auto kLoseUnread = cluster::PlantedBug{1061};
+/// A chosen version does not say which versions were discarded for it.
+inline constexpr auto kForgetChoices = cluster::PlantedBug{1062};
 
 class MountBugs {
  public:

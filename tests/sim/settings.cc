@@ -5,14 +5,15 @@
 #include <algorithm>
 #include <array>
 
-#include "fs/files/own_files.h"
 #include "fs/merge/parts.h"
+#include "fs/rows/own_rows.h"
 
 namespace kinfs::sim {
 namespace {
 
 constexpr fs::Caller kTinkerer{1000, 1000, 12};
-const std::string kSteady = "steady", kChanging = "changing", kSettingsFile = "settings", kFirstSettings = "<unset>";
+const std::string kSteady = "steady", kChanging = "changing", kDrawer = "drawer", kSettingsFile = "settings",
+                  kFirstSettings = "<unset>";
 
 }  // namespace
 
@@ -64,6 +65,34 @@ void Settings::check_is_own(SimMount& mount, const Bytes& text) {
   world_.complaints.insert(fmt::format("{} reads {} as its own", mount.client().host(), text.substr(0, 30)));
 }
 
+Task<Unit> Settings::use_drawer(SimMount& mount, std::uint64_t steady, std::vector<Bytes>* confirmed) {
+  auto& files = mount.files();
+  const auto host = mount.client().home();
+  const bool removes = world_.chance() < 0.5;
+  const auto line = fmt::format("<set on {}:{}>", mount.client().host(), ++lines_);
+  world_.trace(
+      fmt::format("a program on {} {} the drawer ({})", mount.client().host(), removes ? "removes" : "fills", line));
+  last_in_drawer_.erase(host);
+  if (!removes) (void)co_await mount.mkdir(steady, kDrawer, kTinkerer);
+  const auto drawer = (co_await mount.find(steady, kDrawer, kTinkerer)).value_or(0);
+  if (drawer == 0) co_return Unit{};
+  if (!removes) {
+    const auto has_name = co_await mount.save(drawer, kSettingsFile, line, kTinkerer);
+    if (!has_name.value_or(false) || has_power_cuts_) co_return Unit{};
+    confirmed->push_back(line);
+    if (!mount.client().is_dead()) last_in_drawer_[host] = line;
+    co_return Unit{};
+  }
+  (void)co_await files.unlink(drawer, kSettingsFile, kTinkerer);
+  if (const auto id = files.shared().directory_of(drawer); id && world_.bug() == kTakeOwnFiles) {
+    const fs::RowId at{*id, kSettingsFile};
+    const auto row = co_await files.shared().rows.row(at, fs::Freshness::kNow);
+    if (row) (void)co_await fs::remove_own_files(files.shared().rows, at, *row);
+  }
+  (void)co_await files.rmdir(steady, kDrawer);
+  co_return Unit{};
+}
+
 Task<Unit> Settings::work(SimMount& mount, std::vector<Bytes>* confirmed) {
   const bool is_steady = world_.chance() < 0.5;
   const auto name = is_steady ? kSteady : kChanging;
@@ -71,16 +100,11 @@ Task<Unit> Settings::work(SimMount& mount, std::vector<Bytes>* confirmed) {
   if (folder.value_or(0) == 0) co_return Unit{};
   const auto text = co_await mount.read(*folder, kSettingsFile, kTinkerer);
   if (text && is_steady) check_is_own(mount, *text);
-  constexpr std::array kDeeds{"saves",
-                              "saves",
-                              "saves",
-                              "saves",
-                              "removes",
-                              "restores",
-                              "sets the rule of",
-                              "withdraws the rule of",
-                              "removes the files of all hosts at"};
-  const auto dice = world_.between(0, is_steady ? 5 : 8);
+  constexpr std::array kDeeds{
+      "saves",  "saves", "saves", "saves", "removes", "restores", "sets the rule of", "withdraws the rule of",
+      "removes"};
+  const auto dice = world_.between(0, 8);
+  if (is_steady && dice > 5) co_return co_await use_drawer(mount, *folder, confirmed);
   const auto host = mount.client().home();
   const auto line = fmt::format("<set on {}:{}>", mount.client().host(), ++lines_);
   world_.trace(fmt::format("a program on {} {} {}/settings ({})", mount.client().host(), kDeeds.at(dice), name, line));
@@ -97,12 +121,6 @@ Task<Unit> Settings::work(SimMount& mount, std::vector<Bytes>* confirmed) {
     co_await album_.restore_blindly(mount, path, then_ns);
   }
   if (dice == 6 || dice == 7) (void)co_await set_rule(mount, name, dice == 6);
-  if (const auto id = mount.files().shared().directory_of(*folder); id && dice == 8) {
-    // This is the first step of an rmdir.
-    const std::vector names(1, kSettingsFile);
-    const fs::UnlinkCheck anybody = [](const auto&...) { return true; };
-    (void)co_await fs::clear_own_files(mount.files().shared(), *id, names, anybody);
-  }
   co_return Unit{};
 }
 
@@ -139,15 +157,20 @@ void Settings::drop_outdated_copies(SimMount& mount, Texts& shown) {
   }
 }
 
+void Settings::check_shows_last(SimMount& mount, const std::string& folder, const std::map<std::size_t, Bytes>& saves) {
+  const auto own = shown_by(mount, folder);
+  for (const auto& [path, text] : own) check_is_own(mount, text);
+  const auto last = saves.find(mount.client().home());
+  const auto has_last = [&](const auto& one) { return one.second.starts_with(last->second); };
+  if (last != saves.end() && std::ranges::none_of(own, has_last))
+    world_.complaints.insert(last->second + " was saved last, and its host does not show it");
+}
+
 void Settings::judge(const std::vector<SimMount*>& mounts, const std::function<void()>& settle) {
   std::set<Bytes> before;
   for (auto* mount : mounts) {
-    const auto own = shown_by(*mount, kSteady);
-    for (const auto& [path, text] : own) check_is_own(*mount, text);
-    const auto last = last_saves_.find(mount->client().home());
-    const auto has_last = [&](const auto& one) { return one.second.starts_with(last->second); };
-    if (last != last_saves_.end() && std::ranges::none_of(own, has_last))
-      world_.complaints.insert(last->second + " was saved last, and its host does not show it");
+    check_shows_last(*mount, kSteady, last_saves_);
+    check_shows_last(*mount, fmt::format("{}/{}", kSteady, kDrawer), last_in_drawer_);
     auto changing = shown_by(*mount, kChanging);
     drop_outdated_copies(*mount, changing);
     for (const auto& [path, text] : changing) before.insert(text);

@@ -3,6 +3,7 @@
 // restore them. It must hold that:
 //  - no host ever reads a line that another one has saved in "steady";
 //  - in the end, each host shows there what it has saved last, or what it has tried to put there since;
+//  - that holds in the folder "steady/drawer" too, which other hosts remove and make again;
 //  - once the rule of "changing" is withdrawn, all hosts show the same files, with each text that any has shown before.
 //
 // Threading: none; everything happens in the events of the World.
@@ -36,6 +37,8 @@ class Settings {
   /// Returns whether `line` has the name afterwards.
   Task<bool> save(SimMount& mount, std::uint64_t folder, Bytes line);
   Task<Result<Unit>> set_rule(SimMount& mount, std::string folder, bool holds);
+  Task<Unit> use_drawer(SimMount& mount, std::uint64_t steady, std::vector<Bytes>* confirmed);
+  void check_shows_last(SimMount& mount, const std::string& folder, const std::map<std::size_t, Bytes>& saves);
   void check_is_own(SimMount& mount, const Bytes& text);
   /// Returns the versions of the file that the mount shows in `folder`, under its name with that ending.
   Texts shown_by(SimMount& mount, const std::string& folder, std::string_view ending = {});
@@ -47,6 +50,7 @@ class Settings {
   Album& album_;
   const bool has_power_cuts_;
   std::map<std::size_t, Bytes> last_saves_;  // by host, in "steady"; none after anything but a confirmed save
+  std::map<std::size_t, Bytes> last_in_drawer_;
   std::uint64_t lines_ = 0;
 };
 
