@@ -154,6 +154,7 @@ Opened Filesystem::open_handle(const FilePtr& file, const OpenFlags& flags, cons
   handles_.emplace(out.handle, Handle{flags.write, file, flags.truncate, EventId{}, file->draft().losses().size()});
   if (flags.truncate) changed(out.handle);
   file->open(out.handle, flags, /*is_writer=*/flags.write && !forgets_writers_);
+  handles_[out.handle].has_emptied = flags.truncate;
   handles_[out.handle].opener = caller;
   handles_[out.handle].opened_ms = file->used_ms();
   if (!flags.read) handles_[out.handle].blind_until_ms = file->used_ms() + kBlindMs;
@@ -241,6 +242,13 @@ Task<Result<Bytes>> Filesystem::read(std::uint64_t handle, std::uint64_t offset,
   co_return co_await content->read(offset, size);
 }
 
+/// Whether the handle has emptied a file that had content, and nothing of that is put yet.
+bool Filesystem::is_replacing(const Handle& handle) {
+  const auto& file = *handle.file;
+  return handle.has_emptied && file.draft().state() == Draft::State::kChanged && !file.is_being_written() &&
+         file.shown() && file.shown()->version.event == handle.opened && file.shown()->entry.size > 0;
+}
+
 Task<Result<std::size_t>> Filesystem::write(std::uint64_t handle, std::uint64_t offset, Bytes data, bool append,
                                             Caller caller) {
   auto found = file_of_handle(handle);
@@ -257,6 +265,7 @@ Task<Result<std::size_t>> Filesystem::write(std::uint64_t handle, std::uint64_t 
   // The pages of a shared map come without a caller. Their bytes are written already, so they wait for room in memory.
   if (caller.thread != 0) {
     auto room = co_await room_.admit(file, (append ? file->size() : offset) + data.size(), data.size());
+    if (!room && is_replacing(handles_.at(handle))) file->drop_changes(room.error());
     if (!room) co_return refuse(room.error());
   }
   handles_.at(handle).has_written = true;

@@ -208,13 +208,14 @@ class Filesystem {
     std::int64_t blind_until_ms = 0;
     Caller opener = {};
     std::int64_t opened_ms = 0;
-    bool has_written = false, was_flushed = false;
+    bool has_emptied = false, has_written = false, was_flushed = false;
     bool awaits_read = false;  // ReadHistory is to hear of the first one
     bool only_reads() const { return !write && !changes; }
     bool has_lost() const { return losses < file->draft().losses().size() && last > file->draft().losses()[losses]; }
   };
   Result<FilePtr> file_of_handle(std::uint64_t handle);
   void changed(std::uint64_t handle);
+  static bool is_replacing(const Handle& handle);
   /// Returns the error of changes that were given up, if the program of `handle` made some and was not told yet.
   std::optional<Error> take_loss(std::uint64_t handle);
   struct Extended;

@@ -311,7 +311,7 @@ Task<Result<Unit>> NameChanges::remove(DirectoryId directory, std::string name, 
     if (is_log_of_others) is_log_of_others = co_await is_unread_log(*located, caller);
     if (is_log_of_others) {
       co_await publisher_.log_ends(located->at);
-      co_return Unit{};
+      co_return fail(Errc::kBusy, name + " has commits of another host, and its database is open here");
     }
     meant = *shown;
     auto removing = is_directory ? remove_directory(std::move(*located), name) : remove_file(std::move(*located));

@@ -435,16 +435,20 @@ void OpenFile::withdraw_commit() {
 bool OpenFile::give_up(const Error& why) {
   const bool was_in_doubt = draft_.state() == Draft::State::kInDoubt;
   if (draft_.withdraw().changes != draft_.changes() || is_being_written()) return false;
-  draft_.give_up(why);
   if (was_in_doubt) base_ = nullptr;  // some host may have the version all the same
-  if (!shown_) return true;           // a new file, which is gone once it is closed
+  drop_changes(why);
+  return true;
+}
+
+void OpenFile::drop_changes(const Error& why) {
+  draft_.give_up(why);
+  if (!shown_) return;  // a new file, which is gone once it is closed
   entry_ = shown_->entry;
   ctime_ns_ = shown_->version.time_ns;
   reset_content();
   count_written();
   shared_.drop_pages(node_);
   check();
-  return true;
 }
 
 void OpenFile::confirm_orphan(std::uint64_t changes, bool with_sync) {

@@ -182,6 +182,8 @@ class OpenFile {
   /// Drops the changes of a put that was refused for good. The file is then what its row has, as on all hosts. Returns
   /// false if there are later changes: these are put together with the refused ones.
   bool give_up(const Error& why);
+  /// Does the same for changes that are not offered. No call may be writing.
+  void drop_changes(const Error& why);
   /// An orphan is put, with all changes up to `changes`.
   void confirm_orphan(std::uint64_t changes, bool with_sync);
   void give_up_orphan(const Error& why) { draft_.give_up(why); }

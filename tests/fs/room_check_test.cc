@@ -43,6 +43,16 @@ TEST_F(FullDisk, AFileCanBeReplacedByASmallerOne) {
   MUST(a.write("note", "-"));
 }
 
+TEST_F(FullDisk, ASaveThatDoesNotFitLeavesTheOldVersion) {
+  MUST(a.close(note));
+  cluster.usage.room_for_blocks = 3 * kBlockBytes;
+  const auto copy = a.open("note", {.write = true, .truncate = true}).value();
+  MUST(a.write_at(copy, 0, std::string(2 * kBlockBytes, 'x')));
+  REFUSED(a.write_at(copy, 2 * kBlockBytes, std::string(2 * kBlockBytes, 'x')), Errc::kNoSpace);
+  REFUSED(a.close(copy), Errc::kNoSpace);
+  everywhere("note", "old");
+}
+
 TEST_F(FullDisk, TheDaemonIsAskedOnceASecond) {
   const auto before = cluster.calls.usages;
   for (int line = 0; line < 100; ++line) MUST(a.write_at(note, 0, "x", true));
