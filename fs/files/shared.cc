@@ -7,7 +7,6 @@
 namespace kinfs::fs {
 namespace {
 
-/// Git writes files such as ORIG_HEAD anew without a look, and has read them in an earlier run.
 bool is_in_repository(InodeTable& inodes, const DirectoryId& directory) {
   constexpr int kDeepestInRepository = 16;  // also ends a loop that moves on two hosts have made
   const auto* inode = inodes.find(inodes.node_of(directory));

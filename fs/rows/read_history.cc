@@ -44,11 +44,13 @@ void ReadHistory::opened(const RowId& id, const std::string& name, const Shown& 
   const auto process = process_of(caller);
   if (!process) return;
   add(*process, Open{id, name, shown, {}, false, is_link});
+  auto& skips_program = readers_.at(*process).skips_program;
+  skips_program = skips_program || skips_programs_(id.directory);
   const auto program = program_of(caller);
   if (const auto earlier = opens_.find({id, name, program}); earlier != opens_.end()) remove(earlier);
   auto& older = readers_[program].older;
   older.add({id.directory, name}, shown.facts, std::nullopt, own_);
-  if (older.bytes() > limits_.older) older.shrink();
+  if (older.bytes() > limits_.older) shrink_older(program);
 }
 
 void ReadHistory::claim_name(const RowId& id, const std::string& name, const Caller& caller) {
@@ -76,12 +78,17 @@ void ReadHistory::remove(Opens::iterator open) {
 /// Returns false if the reader has nothing to give up.
 bool ReadHistory::shrink(const ReaderId& id) {
   auto& reads = readers_.at(id);
-  if (reads.recent.empty()) return reads.older.shrink();
+  if (reads.recent.empty()) return shrink_older(id);
   const auto* oldest = reads.recent.oldest().key;
   reads.older.add({oldest->at.directory, oldest->name}, oldest->shown.facts, oldest->saved, own_);
   remove(reads.recent.oldest().value);
-  if (reads.older.bytes() > limits_.older) reads.older.shrink();
+  if (reads.older.bytes() > limits_.older) shrink_older(id);
   return true;
+}
+
+bool ReadHistory::shrink_older(const ReaderId& id) {
+  auto& older = readers_.at(id).older;
+  return std::holds_alternative<ProcessId>(id) ? older.shrink() : std::exchange(older, {}).bytes() != 0;
 }
 
 void ReadHistory::put(const RowId& id, const RowPut& put, const PutRowResult& result) {
@@ -156,7 +163,8 @@ ReadHistory::Open* ReadHistory::last_open(const RowId& id, const std::string& na
   const auto process = process_of(caller);
   if (!process) return nullptr;
   if (auto* own = open_by(*process, id, name, view, now)) return own;
-  if (skips_programs_ && skips_programs_(id.directory)) return nullptr;
+  const auto reads = readers_.find(*process);
+  if ((reads != readers_.end() && reads->second.skips_program) || skips_programs_(id.directory)) return nullptr;
   return open_by(program_of(caller), id, name, view, now);
 }
 
@@ -190,7 +198,7 @@ std::optional<ReadHistory::Seen> ReadHistory::seen_in_body(const RowId& id, cons
                          (is_known(now.facts.self) && std::ranges::all_of(now.facts.seen, is_known));
     auto out = is_seen ? Seen{now, now.dots} : Seen{open->shown, {}};
     opened(id, now.name, out.shown, caller);  // so that put() follows the save that is about to come
-    if (!skips_programs_ || !skips_programs_(link.place.first)) add(program_of(caller), Open{id, now.name, out.shown});
+    if (!skips_programs_(link.place.first)) add(program_of(caller), Open{id, now.name, out.shown});
     return out;
   }
   return std::nullopt;
@@ -209,7 +217,7 @@ std::optional<Shown> ReadHistory::read_before(const RowId& id, const RowState& s
   const auto process = process_of(caller);
   if (open == nullptr || !process) return std::nullopt;
   open->removed = true;  // put() has missed the marker if this was an older read
-  const bool is_rebuild = readers_.contains(*process) || !open->shown.facts.is_same_file(gone.facts);
+  const bool is_rebuild = readers_.contains(*process) && !open->shown.facts.is_same_file(gone.facts);
   if (is_removal && !opens_.contains({id, id.name, *process}) && is_rebuild) return std::nullopt;
   auto seen = seen_at(*open, state, gone);
   if (seen.shown.version.event == gone.version.event || !is_edited_since(gone, seen.shown)) return std::nullopt;

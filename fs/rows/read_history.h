@@ -40,7 +40,8 @@ class ReadHistory {
   };
   explicit ReadHistory(Env& env) : env_(env) {}
   void set_limits(const Limits& limits) { limits_ = limits; }
-  /// In the directories that pass `test`, only the reads of the saving process count, and not those of its program.
+  /// `test` knows the directories of version control. The reads of a program count neither there, nor for a process
+  /// that has read there: git replaces files without a look, and has read them in an earlier run.
   void skip_programs_in(std::function<bool(const DirectoryId&)> test) { skips_programs_ = std::move(test); }
 
   /// `caller` opened `name`, as it knows it, of row `id` for reading, and was shown `shown`. `is_link`: the name is a
@@ -68,9 +69,8 @@ class ReadHistory {
   /// This mount has removed or moved `gone`, which `state` had shown under the plain name of `id`. Returns the older
   /// version that `caller` has read in its place; nullopt if it knows `gone`, or has not read the file at all.
   ///
-  /// Linkers and git replace files by a removal too, and have read them in earlier runs. So `is_removal` lets the read
-  /// of a program count only for a process that has read nothing, and only if `gone` is an edit of the file that was
-  /// read.
+  /// A linker replaces a library by a new file, and has read it in an earlier run. So with `is_removal`, the read of a
+  /// program does not count if the process has inputs here, and `gone` is another file than the one that was read.
   std::optional<Shown> read_before(const RowId& id, const RowState& state, const Shown& gone, const Caller& caller,
                                    bool is_removal);
   /// The mount goes on after its process has died. The processes that run now may have read any file, so a
@@ -102,11 +102,13 @@ class ReadHistory {
   using ReaderId = std::variant<ProcessId, ProgramId>;
   using OpenKey = std::tuple<RowId, std::string, ReaderId>;
   using Opens = std::map<OpenKey, Open>;
-  /// A program has only those reads in `recent` on which it has saved since.
+  /// A program has only those reads in `recent` on which it has saved since. It never ends, so it forgets its `older`
+  /// reads when they grow too many; marks would make needless siblings for good.
   struct Reads {
     LruMap<const Open*, Opens::iterator> recent;
     OlderReads older;
     std::int64_t since_ms = 0, next_check_ms = 0;
+    bool skips_program = false;  // see skip_programs_in()
     std::size_t bytes() const { return recent.bytes() + older.bytes(); }
   };
 
@@ -115,6 +117,7 @@ class ReadHistory {
   Open& add(const ReaderId& id, Open open);
   void remove(Opens::iterator open);
   bool shrink(const ReaderId& id);
+  bool shrink_older(const ReaderId& id);
   Open* open_by(const ReaderId& reader, const RowId& id, const std::string& name, const View& view, const Shown& now);
   Open* last_open(const RowId& id, const std::string& name, const View& view, const Shown& now, const Caller& caller);
   Seen seen_at(const Open& open, const RowState& state, const Shown& now) const;
@@ -125,7 +128,7 @@ class ReadHistory {
   std::int64_t lost_until_ms_ = 0;
   std::string host_;
   ClientBoot own_;  // of this mount, once it has put something
-  std::function<bool(const DirectoryId&)> skips_programs_;
+  std::function<bool(const DirectoryId&)> skips_programs_ = [](const DirectoryId& /*id*/) { return false; };
   std::map<ReaderId, Reads> readers_;
   Opens opens_;
 };

@@ -205,7 +205,7 @@ TEST_F(Unread, ADatabaseProgramRemovesOnlyALogThatItKnows) {
   EXPECT_EQ(b.read("f-wal"), "first commit");
   MUST(b.write("f-wal", "first commit, second commit"));
   later();
-  MUST(a.rm("f-wal"));
+  REFUSED(a.rm("f-wal"), Errc::kBusy);
   everywhere("f-wal", "first commit, second commit");
   MUST(a.rm("f-wal"));
   MUST(a.close(database));
@@ -213,25 +213,61 @@ TEST_F(Unread, ADatabaseProgramRemovesOnlyALogThatItKnows) {
 }
 
 TEST_F(Unread, LinkersOnTwoHostsReplaceALibraryInTurn) {
+  MUST(a.write("f.o", "object"));
   run("linker");
   EXPECT_EQ(a.read("f"), "base");
   MUST(b.rm("f"));
   MUST(b.write("f", "linked by b"));
   later();
   run("linker");
+  EXPECT_EQ(a.read("f.o"), "object");
   MUST(a.rm("f"));
   MUST(a.write("f", "linked by a"));
-  EXPECT_EQ(texts(), Texts{"linked by a"});
+  EXPECT_EQ(texts(), (Texts{"linked by a", "object"}));
 }
 
 TEST_F(Unread, ACheckoutReplacesAFileThatAnEarlierRunHasRead) {
-  MUST(a.write("index", "index"));
+  MUST(a.mkdir(".git"));
+  MUST(a.write(".git/index", "index"));
   read_and_miss_an_edit();
   run("server");
-  EXPECT_EQ(a.read("index"), "index");
+  EXPECT_EQ(a.read(".git/index"), "index");
   MUST(a.rm("f"));
   MUST(a.write("f", "checked out"));
-  EXPECT_EQ(texts(), (Texts{"checked out", "index"}));
+  later();
+  agree({".git", "f"});
+}
+
+TEST_F(Unread, ANewConnectionReadsAnotherFileAndSavesByARemoval) {
+  MUST(a.write("icon", "icon"));
+  read_and_miss_an_edit();
+  run("server");
+  EXPECT_EQ(a.read("icon"), "icon");
+  MUST(a.rm("f"));
+  MUST(a.write("f", "mine"));
+  EXPECT_EQ(texts(), (Texts{"icon", "mine", "unread"}));
+}
+
+TEST_F(Unread, ANewConnectionRemovesWhatAnEditorHasRenamedOver) {
+  read_and_miss_an_edit();
+  MUST(b.rm("f"));
+  MUST(b.write("f", "new file"));
+  later();
+  run("server");
+  MUST(a.rm("f"));
+  MUST(a.write("f", "mine"));
+  EXPECT_EQ(texts(), (Texts{"mine", "new file"}));
+}
+
+TEST_F(Unread, AProgramThatHasReadTooMuchMakesNoNeedlessSibling) {
+  a.fs.shared().rows.history().set_limits({.older = 1});
+  MUST(b.write("f", "of b"));
+  later();
+  run("cp");
+  EXPECT_EQ(a.read("f"), "of b");
+  run("cp");
+  MUST(a.write("f", "mine"));
+  EXPECT_EQ(texts(), Texts{"mine"});
 }
 
 }  // namespace
