@@ -26,6 +26,10 @@ constexpr std::uint64_t left_free_by_write(std::uint64_t total_bytes, std::uint6
   // The bound holds all buffers, except on a tiny disk. There, rows must still fit when blocks do not.
   return reserves * reserve_of(total_bytes) + std::min(buffered, reserve_of(total_bytes) / 4 * 3);
 }
+/// Returns the size of the largest write that leaves so much free on a disk.
+constexpr std::uint64_t room_for_write(const StoreUsage& disk, std::uint64_t reserves, std::uint64_t buffered = 0) {
+  return disk.free_bytes - std::min(disk.free_bytes, left_free_by_write(disk.total_bytes, reserves, buffered));
+}
 /// Returns the size and the free space of the disk of `path`, and whether it is full; zeros if the kernel does not
 /// tell.
 StoreUsage usage_of_disk(const std::string& path);

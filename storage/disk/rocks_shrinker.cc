@@ -4,6 +4,7 @@
 #include "storage/disk/disk_room.h"
 #include "storage/disk/rocks_descent.h"
 #include "storage/disk/rocks_options.h"
+#include "storage/disk/rocks_usage.h"
 
 namespace kinfs {
 namespace {
@@ -83,9 +84,7 @@ void RocksShrinker::tend() {
 
 /// A flush that fails would stop all writes.
 void RocksShrinker::flush() {
-  std::uint64_t buffered = 0;
-  parts_.db.GetAggregatedIntProperty(rocksdb::DB::Properties::kCurSizeAllMemTables, &buffered);
-  if (std::min(buffered, logged_bytes_) + Ballast::kSlackBytes > parts_.ballast.room()) return;
+  if (std::min(buffered_bytes(parts_.db), logged_bytes_) + Ballast::kSlackBytes > parts_.ballast.room()) return;
   logged_bytes_ = 0;
   parts_.flush();
 }

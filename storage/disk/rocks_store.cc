@@ -36,6 +36,7 @@
 #include "storage/disk/rocks_purge.h"
 #include "storage/disk/rocks_refs.h"
 #include "storage/disk/rocks_shrinker.h"
+#include "storage/disk/rocks_usage.h"
 #include "storage/model/block_patch.h"
 #include "storage/model/record_codec.h"
 
@@ -462,19 +463,11 @@ Result<TreeRefPage> Rocks::tree_refs(ByteView prefix, ByteView after, std::size_
 }
 
 StoreUsage Rocks::usage() const {
-  auto usage = usage_of_disk(path());
+  auto usage = usage_with_room(path(), *db_, ballast_);
   db_->GetIntProperty(families_[kRows], rocksdb::DB::Properties::kEstimateNumKeys, &usage.rows_estimate);
   usage.block_bytes = blocks_->bytes();
   usage.lacks_holes = lacks_holes_;
   usage.lacks_spares = index_->lacks_spares();
-  if (usage.total_bytes == 0) return usage;
-  std::uint64_t buffered = 0;
-  if (usage.full) db_->GetAggregatedIntProperty(rocksdb::DB::Properties::kCurSizeAllMemTables, &buffered);
-  const auto room = [&usage](std::uint64_t reserves, std::uint64_t more) {
-    return usage.free_bytes - std::min(usage.free_bytes, left_free_by_write(usage.total_bytes, reserves, more));
-  };
-  usage.room_for_rows = room(1, usage.full ? buffered + ballast_.missing_bytes() : 0);
-  usage.room_for_blocks = room(kBlockReserves, 0);
   return usage;
 }
 
@@ -523,9 +516,7 @@ Result<void> Rocks::check_log() {
 
 /// Batches that free space, and the node's record, may use the reserve. They leave half of the ballast to the descent.
 Result<void> Rocks::take_room(std::uint64_t bytes, bool frees) {
-  std::uint64_t buffered = 0;
-  if (!frees && room_.is_short())
-    db_->GetAggregatedIntProperty(rocksdb::DB::Properties::kCurSizeAllMemTables, &buffered);
+  const auto buffered = !frees && room_.is_short() ? buffered_bytes(*db_) : 0;
   if (auto ok = room_.take(path(), bytes, 1, buffered + ballast_.missing_bytes()); ok || !frees) return ok;
   if (const std::lock_guard lock(log_mutex_); must_resume_) ballast_.make_room(UINT64_MAX, Ballast::Spend::kAll);
   if (ballast_.make_room(bytes + Ballast::kSlackBytes, Ballast::Spend::kHalf)) return {};
