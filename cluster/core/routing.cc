@@ -172,7 +172,9 @@ void route(NodeParts& node, const Asker& asker, Request request) {
             node.membership.change(asker, r);
           },
           [&](VolumesRequest& r) { node.volumes.ask(asker, r); },
-          [&](UsageRequest&) { core.answer(core.new_id(), asker, node.room.usage_for_programs()); },
+          [&](UsageRequest&) {
+            core.answer(core.new_id(), asker, node.room.usage_for_programs(node.shedding.duty().block_bytes));
+          },
           [&](AdminRequest& r) {
             core.answer(core.new_id(), asker, Error{Errc::kUnsupported, "'" + r.command + "' is not known here"});
           },

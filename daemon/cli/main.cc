@@ -456,8 +456,13 @@ void add_history(CLI::App& app, Words& w, Run& run) {
   h->add_option("--days", w.history.limits.days,
                 "keep versions for so many days; 0 turns the history off and empties it")
       ->check(CLI::Range(std::int64_t{0}, kinfs::fs::kMostHistoryDays));
-  h->add_option("--room-mib", w.history.limits.room_mib, "use at most so many MiB of the disk")
-      ->check(CLI::Range(std::int64_t{0}, kinfs::fs::kMostHistoryMib));
+  const auto size_or_none = [](std::string& word) {
+    if (word != "none") return CLI::Range(std::int64_t{0}, kinfs::fs::kMostHistoryMib)(word);
+    word = std::to_string(kinfs::fs::HistoryLimits::kNoLimit);
+    return std::string();
+  };
+  h->add_option("--room-mib", w.history.limits.room_mib, "use at most so many MiB of the disk; none: no limit")
+      ->transform(CLI::Validator(size_or_none, ""));
   h->add_flag("--json", w.history.json,
               "one object: days, room_bytes, limit_bytes, bytes, versions, oldest, complete_since");
   h->callback([&] { run = [&] { return history(w.history, w.socket); }; });

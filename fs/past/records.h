@@ -155,7 +155,7 @@ inline constexpr std::int64_t kMostHistoryDays = 36'500;
 inline constexpr std::int64_t kMostHistoryMib = std::int64_t{1} << 40;
 
 struct HistoryLimits {
-  static constexpr std::int64_t kTenthOfDisk = -1;
+  static constexpr std::int64_t kNoLimit = -1;
   static constexpr std::int64_t kUnchanged = -2;
   std::int64_t days = kUnchanged;
   std::int64_t room_mib = kUnchanged;

@@ -521,10 +521,13 @@ class DefaultLimits(Shortly):
             write(self.on(one, name), content)
         shutil.rmtree(self.on(one, "films"))
         os.unlink(self.on(one, "letter"))
-        self.assertIn("as long as the disk has room", str(one.must("kinfs", "history")))
+        for limit in ("500", "none"):
+            one.must("kinfs", "history", "--room-mib", limit)
+            self.assertEqual("as long as the disk has room" in one.must("kinfs", "history"), limit == "none")
         for name, content in films.items():
             self.assertTrue(read(self.on(one, ".kinfs/removed/" + name)) == content, name)
         free_mib = shutil.disk_usage(one.path("/var/lib/kinfs")).free // MIB
+        wait_until(lambda: shutil.disk_usage(self.on(one, "")).free // MIB > free_mib + 100, 20, "df shows the room")
         one.must("fallocate", "-l", f"{free_mib - 200}M", "/var/lib/kinfs/full")
         wait_until(lambda: b"kinfs forget" in one.run("kinfs", "status").stdout, 20, "status names the way out")
         one.must("kinfs", "forget", SHARED + "/films")

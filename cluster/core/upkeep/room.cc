@@ -141,8 +141,9 @@ std::optional<Error> Room::admit(const BlockKey& key) {
   return Error{Errc::kBusy, "the disk is nearly full, and this host is evicting files; try again in a moment"};
 }
 
-StoreUsage Room::usage_for_programs() const {
+StoreUsage Room::usage_for_programs(std::uint64_t past_bytes) const {
   auto usage = core_.store.usage();
+  if (usage.total_bytes != 0) usage.free_bytes += std::min(past_bytes, usage.block_bytes);
   const auto has_room = [this](NodeId host) {
     return host != core_.config.self && !core_.placement.head().roams(host) && core_.peers.healthy(host) &&
            !core_.is_full(host);
@@ -156,13 +157,11 @@ StoreUsage Room::usage_for_programs() const {
   const auto staying = pinned_bytes_ + core_.store.hint_count(kJournal) * BlockTree::kLeafBytes;
   const auto evictable = (usage.block_bytes - std::min(usage.block_bytes, staying)) / kSamples * reached;
   usage.free_bytes = std::min(usage.total_bytes, usage.free_bytes + evictable);
-  const auto room = [&usage](std::uint64_t reserves) {
-    return usage.free_bytes - std::min(usage.free_bytes, left_free_by_write(usage.total_bytes, reserves, 0));
-  };
-  if (evictable != 0) usage.room_for_rows = std::max(usage.room_for_rows, room(kBlockReserves));
+  const auto room = room_for_write(usage, kBlockReserves);
+  if (evictable != 0) usage.room_for_rows = std::max(usage.room_for_rows, room);
   // The blocks of the journal can go once they have arrived, so a file may be larger than this disk.
   const bool is_sending = reached != 0 && !core_.journal_waits();
-  usage.room_for_blocks = is_sending && usage.room_for_rows != 0 ? UINT64_MAX : room(kBlockReserves);
+  usage.room_for_blocks = is_sending && usage.room_for_rows != 0 ? UINT64_MAX : room;
   return usage;
 }
 

@@ -44,8 +44,9 @@ class Room {
   /// A client wants to put this block. Returns kBusy, so that it asks again, while the disk is nearly full and an
   /// eviction may help.
   std::optional<Error> admit(const BlockKey& key);
-  /// Counts the blocks that would make room for a write as free.
-  StoreUsage usage_for_programs() const;
+  /// Counts the blocks that would make room for a write as free: those that can be evicted, and `past_bytes` of the
+  /// history. File managers refuse a copy that exceeds the free space.
+  StoreUsage usage_for_programs(std::uint64_t past_bytes) const;
   /// See Node::defer_blocks.
   void defer(std::int64_t for_ms);
   /// Saves a block that other hosts have already, as if one of them had sent it.

@@ -14,6 +14,7 @@ namespace {
 
 constexpr std::int64_t kBurstVersions = 100;  // of one row; after these, one version a second is kept
 constexpr std::uint64_t kKeptRewrites = 2;    // of a whole file in one run of saves; only later versions are steps
+constexpr std::uint64_t kLeastRewrittenPart = 16;  // a save of less is a step at once, as in a disk image
 constexpr std::size_t kMostPaces = 20'000;
 constexpr std::int64_t kRunPauseNs = 100 * fs::kMillisecondNs;
 constexpr std::size_t kOrderPage = 256;
@@ -208,11 +209,12 @@ void History::take_in(const fs::DirectoryId& directory, Departure one, std::int6
     // A program that overwrites each file once or twice makes no steps, however new the files are.
     auto& run_bytes = pace_of({directory, record.name}).run_bytes;
     if (one.is_last_state) run_bytes = 0;
-    one.is_last_state |= run_bytes < kKeptRewrites * record.size;
-    run_bytes += tree ? block_bytes : record.size;
+    const auto bytes = tree ? block_bytes : record.size;
+    one.is_last_state |= run_bytes < kKeptRewrites * record.size && bytes >= record.size / kLeastRewrittenPart;
+    run_bytes += bytes;
   }
   const bool is_sent =
-      tree && owners_.is_offline() &&
+      tree && owners_.roams() &&
       !store_.has_hint(kJournal, RowKey{kVolumeHome, fs::partition_key(directory), fs::sort_key(record.name)});
   auto arrival = arrival_of(directory, std::move(one), block_bytes);
   arrival.may_be_thinned |= takes_all_for_steps_;
@@ -375,7 +377,7 @@ Result<void> History::set_limits(fs::HistoryLimits limits) {
   auto& now = table_.sums().limits;
   if (limits.days == fs::HistoryLimits::kUnchanged) limits.days = now.days;
   if (limits.room_mib == fs::HistoryLimits::kUnchanged) limits.room_mib = now.room_mib;
-  if (limits.days < 0 || limits.days > fs::kMostHistoryDays || limits.room_mib < fs::HistoryLimits::kTenthOfDisk ||
+  if (limits.days < 0 || limits.days > fs::kMostHistoryDays || limits.room_mib < fs::HistoryLimits::kNoLimit ||
       limits.room_mib > fs::kMostHistoryMib) {
     return fail(Errc::kInvalid, "the limits of the history are out of range; see kinfs history --help");
   }

@@ -213,7 +213,7 @@ class History {
   // thinning.cc. Each step returns false if there is nothing to do, or it cannot be done now.
   void measure_room(std::int64_t now_ns);
   void measure_shortages(const StoreUsage& disk, const PastRoom& own, std::int64_t now_ns);
-  bool has_set_limit() const { return table_.sums().limits.room_mib != fs::HistoryLimits::kTenthOfDisk; }
+  bool has_set_limit() const { return table_.sums().limits.room_mib != fs::HistoryLimits::kNoLimit; }
   /// Returns the limit of the steps between two states.
   std::uint64_t step_room() const { return has_set_limit() ? UINT64_MAX : total_room() / 10; }
   /// These return the limits of the whole history and of its blocks, wherever these lie.

@@ -69,7 +69,7 @@ struct PastBacklog {
 };
 
 struct PastSums {
-  fs::HistoryLimits limits{30, fs::HistoryLimits::kTenthOfDisk};
+  fs::HistoryLimits limits{30, fs::HistoryLimits::kNoLimit};
   std::uint64_t versions = 0, record_bytes = 0, block_bytes = 0;
   std::uint64_t last_stamp = 0;
   std::uint64_t hourly_until = 0, daily_until = 0;  // only release 0.3.0 uses these

@@ -229,12 +229,14 @@ TEST(LonePast, GoesOnceNoCopyIsLeft) {
 }
 
 TEST(LonePast, APastThatTheServerHasEvictsNothing) {
-  for (const bool is_from_laptop : {false, true}) {
+  for (const auto& [is_from_laptop, goes_at_home] : {std::pair(false, false), {true, false}, {true, true}}) {
     Family home({});
     const auto films = home.save_all(0, "film", 6);
     const auto photos = home.save_all(is_from_laptop ? home.laptop : 0, "photo", 5);
-    home.travel();
+    if (!goes_at_home) home.travel();
     for (const auto& [name, text] : photos) home.remove(home.laptop, name);
+    home.wait(10);
+    if (goes_at_home) home.travel();
     home.world.leave_free(home.laptop, kLaptopMargin);
     home.save_all(home.laptop, "card", 6);
     EXPECT_EQ(home.evicted(films), 0U);
