@@ -48,7 +48,7 @@ class Reader(joining.Joining):
         self.code, self.followed = "", set()
         for name in ("server", "desktop", "laptop"):
             getattr(self, name).must("sh", "-ec", f"hostname {name}; mount -t tmpfs -o size=1g none /mnt; "
-                                     "mkdir /mnt/new /mnt/backup")
+                                     "mkdir /mnt/new; mount --mkdir -t tmpfs none /mnt/backup")
         self.desktop.must("sh", "-ec", "mount -t tmpfs none /var/lib; mkdir /var/lib/kinfs")  # which can be renamed
 
     def as_user(self, host, line, *settings):
@@ -144,6 +144,7 @@ class Howto(Reader):
 
     def files_are_removed(self):
         self.follow("BACK UP")
+        self.server.must("sh", "-c", "kinfs backup --confirm </etc/kinfs/backup.password")
         for folder in ("thesis", "photos"):
             shutil.rmtree(self.on(self.desktop, folder))
         wait_until(lambda: not os.path.exists(self.on(self.server, "photos")), 10, "the removal has arrived")
@@ -235,7 +236,8 @@ class Howto(Reader):
         says('mkdir "$D/both" "$D/open"; echo shared >"$D/both/taken"; kinfs umount "$D"', DONE)
         says("kinfs status", ATTENTION, f"{folder} is not mounted")
         says("kinfs sync", DONE, f"{folder} is not mounted")
-        says('chmod 755 "$D"; cd "$D"; mkdir both; mkdir -m 700 open; echo early | tee both/new both/taken open/secret busy', DONE)
+        says('chmod 755 "$D"; cd "$D"; mkdir both; mkdir -m 700 open; '
+             'echo early | tee both/new both/taken open/secret busy', DONE)
         says("kinfs sync", ATTENTION, "takes them in")
         with open(host.path(folder + "/busy"), "ab") as busy:
             says(mount, DONE, "taken differs", "busy is open for writing", "more private", "no later mount takes")

@@ -73,7 +73,8 @@ class OfRoot(OneHost):
         self.root("mount.kinfs absent /srv/typo", REFUSED)
         self.assertEqual(self.rights("/srv/typo"), "root:755")
         inner = SHARED + "/photos"  # all hosts share its rights
-        self.root(f"kinfs volume create photos --files; mkdir {inner}; kinfs mount photos {inner}; kinfs umount {inner}")
+        self.root(f"kinfs volume create photos --files; mkdir {inner}; "
+                  f"kinfs mount photos {inner}; kinfs umount {inner}")
         self.assertEqual(self.rights(inner), "root:755")
 
     def test_an_import_does_not_close_the_volume(self) -> None:

@@ -179,7 +179,7 @@ class Killing(StalledDisk):
                  "mkfifo other", "chmod 600 file", "truncate -s 1 file", "setfattr -n user.note -v 1 file",
                  "cp /etc/passwd file", "cp /etc/passwd other", "flock file sync file", "cat file", "ls folder",
                  "stat absent",
-                 """python3 -c "import time; f = open('file', 'a'); f.write('x'); f.flush(); time.sleep(99)" """]
+                 """python3 -c "import signal; f = open('file', 'a'); f.write('x'); f.flush(); signal.pause()" """]
         self.shell("".join(f"mkdir -p {n}/folder; echo text >{n}/file; " for n in range(len(calls))))
         self.mount_again()
         self.shell("ls -l")
@@ -190,13 +190,14 @@ class Killing(StalledDisk):
         self.host.must("kinfs", "umount", SHARED)
 
     def test_a_program_with_many_unsaved_files_ends(self) -> None:
+        self.host.must("mkfifo", "/run/go")
         program = self.start("""exec python3 -c "
-import os, time
+import os, signal
 files = [os.open(f'file{number}', os.O_WRONLY | os.O_CREAT) for number in range(40)]
-while not os.path.exists('/run/go'): time.sleep(0.05)
+open('/run/go').read()
 for file in files: os.write(file, b'text')
 print(flush=True)
-time.sleep(99)" """)
+signal.pause()" """)
         wait_until(lambda: os.path.exists(self.on(self.host, "file39")), 10, "the files are open")
         with self.frozen():
             write(self.host.path("/run/go"), "")
