@@ -41,6 +41,15 @@ bool is_shared_backup(const RowId& at, const RowState& row, const Facts& marker)
   return file && marker.set_aside < file->facts.set_aside && is_backup_name(at.name, marker.place->second);
 }
 
+/// Whether `marker` leads to a backup, and its editor has written the name anew. That save replaces the marker only in
+/// a row without siblings. A late edit must stay here, since the next save overwrites the backup.
+bool is_saved_since(const RowState& row, const Facts& marker) {
+  const auto is_new_file = [&](const Version& version) {
+    return marker.self.hlc < version.hlc && !only_keeps_names(version) && !facts_of(version).is_same_file(marker);
+  };
+  return marker.is_backup && std::ranges::any_of(row.row.versions, is_new_file);
+}
+
 /// The commits in a log that has not moved need their database beside them. It follows its move when the log ends.
 Task<Result<bool>> stays_with_log(RowClient& rows, RowId database, bool is_logged) {
   if (!is_logged) co_return false;
@@ -108,7 +117,9 @@ Task<bool> LateFiles::mend(RowId at) {
     if (const auto* version = row->row.find(dot); version != nullptr && !version->tombstone) all.gone.push_back(dot);
   }
   auto moves = row->view.trails;
-  std::erase_if(moves, [&](const Trail& move) { return is_shared_backup(at, *row, move.facts); });
+  std::erase_if(moves, [&](const Trail& move) {
+    return is_shared_backup(at, *row, move.facts) || is_saved_since(*row, move.facts);
+  });
   while (!moves.empty()) {
     std::vector<Trail> of_one_file, others;
     for (const auto& move : moves)

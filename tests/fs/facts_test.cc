@@ -111,6 +111,20 @@ TEST_F(LongApart, AnEditDoesNotFollowABackup) {
   EXPECT_EQ(b.read("f~"), "old,");
 }
 
+TEST_F(LongApart, AnEditDoesNotFollowABackupBesideASibling) {
+  EXPECT_EQ(b.read("f"), "old,");
+  MUST(a.write("f", "sibling"));
+  later();
+  MUST(b.write("f", "read"));
+  heal();
+  for (auto* host : {&a, &c}) EXPECT_EQ(host->read("f"), "read");
+  cut(c);
+  MUST(c.write("f", "c"));
+  save(a, 2, "a");
+  heal();
+  EXPECT_EQ(texts_of_f(), (std::multiset<std::string>{"a", "c", "sibling"}));
+}
+
 TEST_F(LongApart, AnEditDoesNotFollowAFileThatWasMovedAsideAndRemoved) {
   MUST(c.write("f", "c"));
   MUST(a.mv("f", "4F2A"));
