@@ -135,10 +135,12 @@ Task<Unit> NameChanges::leave_to_menders(Made made, RowId at) {
 /// Returns the name's last directory, if it was removed here, and gave the access that `directory` is to give. A mender
 /// may have brought it back for other hosts since.
 Task<std::optional<NameChanges::Removed>> NameChanges::find_removed(NewDirectory directory, std::uint64_t generation) {
-  if (generation == 0) co_return std::nullopt;
-  auto ids = ids_of_earlier(directory, generation);
+  const RowId at{directory.parent, std::string(directory.name)};
+  auto ids = generation == 0 ? std::vector<DirectoryId>() : ids_of_earlier(directory, generation);
+  if (const auto own = removed_with_files_.extract(at); own && is_local_top(own.mapped()) == directory.is_local_top)
+    ids.insert(ids.begin(), own.mapped());
   std::set<DirectoryId> kept;
-  if (const auto row = shared_.rows.known(RowId{directory.parent, std::string(directory.name)})) {
+  if (const auto row = shared_.rows.known(at)) {
     for (const auto& [dot, id] : kept_for_others(row->row, shared_.client.host_id())) {
       if (is_local_top(id) == directory.is_local_top && kept.insert(id).second) ids.insert(ids.begin(), id);
     }
@@ -250,6 +252,7 @@ Task<Result<PlaceState>> NameChanges::check_empty(DirectoryId id, std::string na
   if (inside->place.place.of_later_release) {
     co_return fail(Errc::kFormat, name + " was moved or removed by a later version of kinfs: upgrade this host");
   }
+  if (inside->has_own_files || !inside->unseen.empty()) with_hidden_files_.insert(id);
   if (!inside->unseen.empty()) co_await release_own_folders(shared_.rows, id, *inside);
   co_return std::move(inside->place);
 }
@@ -405,6 +408,10 @@ Task<Result<bool>> NameChanges::remove_directory(Located located, std::string na
   if (!*removed && !(buried && *buried && has_gone_to(located, located.at))) co_return false;
   // On a full disk directories can be removed like files.
   if (!buried && buried.error().code != Errc::kNoSpace) co_return buried;
+  if (with_hidden_files_.erase(id) != 0) {
+    removed_with_files_[located.at] = id;
+    with_hidden_files_.insert(located.at.directory);
+  }
   shared_.inodes.unbind(node);
   co_return true;
 }

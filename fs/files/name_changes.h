@@ -89,6 +89,10 @@ class NameChanges {
   Lookup& lookup_;
   Attributes& attributes_;
   UnreadVersions& unread_;
+  // A removed directory stays for the files of other hosts, and a mkdir of its name is to find it. No marker tells its
+  // id, and a mender may come late.
+  std::set<DirectoryId> with_hidden_files_;  // also those above a removed one
+  std::map<RowId, DirectoryId> removed_with_files_;
 };
 
 }  // namespace kinfs::fs

@@ -127,8 +127,8 @@ Task<Result<bool>> Renames::rename_locked(Ends ends, RenameFlags flags, Caller c
   if (same_row && (ends.name == ends.new_name || ends.from.shown == ends.to.shown)) co_return true;
   if (flags.exchange) {
     auto done = co_await exchange(ends);
-    for (const auto* end : {&ends.from, &ends.to}) {
-      if (done && *done && end->shown != nullptr) unread_.moved(*end, caller);
+    for (const auto& [one, other] : {std::pair(&ends.from, &ends.to), std::pair(&ends.to, &ends.from)}) {
+      if (done && *done && one->shown != nullptr) unread_.moved(*one, other->at, caller);
     }
     co_return done;
   }
@@ -243,8 +243,9 @@ Task<Result<bool>> Renames::move_within_row(Ends ends, PlaceState over) {
     entry.branch = to->branch;
     entry.branch->left = to->left;
   }
-  const Step step{
-      .kind = Step::Kind::kMoveOver, .undone = saves_discarded(row->view, *from, dots), .begins_file = to == nullptr};
+  const Step step{.kind = Step::Kind::kMoveOver,
+                  .undone = saves_discarded(row->row, row->view, *from, dots),
+                  .begins_file = to == nullptr};
   auto version = shared_.rows.version(row, dots, from, entry, step);
   if (from->plain) {
     dots.insert(dots.end(), spent.begin(), spent.end());
@@ -444,7 +445,8 @@ Task<Result<bool>> Renames::move_to_row(Ends ends, PlaceState over, Caller calle
   if (!done || !*done) co_return done;
   shared_.note_moved(*ends.from.row, *from, entry);
   shared_.note_unlinked(*ends.to.row, dots, caller);
-  if (!ends.linking && !unread_.moved(ends.from, caller) && ends.is_set_aside()) unread_.removed(ends.from);
+  if (!ends.linking && !unread_.moved(ends.from, ends.to.at, caller) && ends.is_set_aside())
+    unread_.removed(ends.from, ends.to.at);
   if (entry.type == FileType::kDirectory) {
     Move before{Hlc{}, ends.from.at.directory, ends.from.at.name};
     Move now{version.hlc, ends.to.at.directory, ends.to.at.name};

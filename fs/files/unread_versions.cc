@@ -27,12 +27,16 @@ const Version* marker_after(const RowState& row, const EventId& ended) {
 
 }  // namespace
 
-const UnreadVersions::Gone* UnreadVersions::note(const Located& what, bool is_removal) {
+const UnreadVersions::Gone* UnreadVersions::note(const Located& what, const RowId& to, bool is_removal) {
   const auto& name = what.at.name;
   if (!what.shown->plain || is_local(what.at.directory) || what.row->view.own_file) return nullptr;
   if (is_lock_name(name) || database_of(name) != name || shared_.restored_names.contains(what.at)) return nullptr;
   const auto row = what.shown->entry.body ? shared_.rows.known(body_of(what.shown->entry)) : what.row;
-  const auto* file = row && row->view.link_count <= 1 ? row->view.plain() : nullptr;
+  const auto is_other_name = [&](const auto& link) {
+    const RowId at{link.second.place.first, link.second.place.second};
+    return at != what.at && at != to;
+  };
+  const auto* file = row && std::ranges::none_of(row->view.links, is_other_name) ? row->view.plain() : nullptr;
   if (file == nullptr || file->entry.type != FileType::kRegular || file->entry.unreadable || file->entry.size == 0)
     return nullptr;
   gone_.put(what.at, {row, what.shown->version.event, shared_.env.real_ms(), is_removal},
@@ -41,8 +45,8 @@ const UnreadVersions::Gone* UnreadVersions::note(const Located& what, bool is_re
   return gone_.find(what.at);
 }
 
-bool UnreadVersions::moved(const Located& what, const Caller& mover) {
-  const auto* gone = note(what, /*is_removal=*/false);
+bool UnreadVersions::moved(const Located& what, const RowId& to, const Caller& mover) {
+  const auto* gone = note(what, to, /*is_removal=*/false);
   if (gone == nullptr) return false;
   if (shared_.rows.history().read_before(what.at, *gone->row, *gone->row->view.plain(), mover, false)) return true;
   gone_.erase(what.at);
@@ -91,10 +95,14 @@ Task<Result<Unit>> UnreadVersions::put_back(RowId at, Gone gone, EventId read) {
     entry.branch = Branch{unread.version.event, unread.version.hlc, unread.version.host, read, /*left=*/true};
     const std::vector dots(1, marker->dot);
     // Another host may have made a file over the marker already, which must not count as an edit of this version.
-    const Step step{.undone = {facts_of(*marker).self}, .placed = Hlc{marker->hlc.value + 1}};
+    Step step{.undone = {facts_of(*marker).self}, .placed = Hlc{marker->hlc.value + 1}};
+    // Neither must a sibling that the removal has chosen in its place (fs/merge/choice.h).
+    for (const auto& one : (*row)->view.names) {
+      if (one.facts.descends_from(unread.facts.self) && !one.facts.recent.empty())
+        step.undone.push_back(one.facts.recent.front());
+    }
     auto version = rows.version(*row, dots, &unread, entry, step);
     version.host = unread.version.host;
-    version.time_ns = unread.version.time_ns;
     std::vector<RowChange> change;
     change.push_back(rows.keeping_names(rows.row_put(*row, at.name, dots, std::move(version))));
     auto done = co_await rows.put_over_known(at.directory, std::move(change));

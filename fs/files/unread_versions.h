@@ -21,10 +21,10 @@ class UnreadVersions {
  public:
   explicit UnreadVersions(Shared& shared) : shared_(shared) {}
 
-  /// A program has removed `what`, or has given it the name of a backup.
-  void removed(const Located& what) { note(what, /*is_removal=*/true); }
+  /// A program has removed `what`, or has given it the name `backup`.
+  void removed(const Located& what, const RowId& backup = {}) { note(what, backup, /*is_removal=*/true); }
   /// `mover` has renamed `what`. Returns whether that may begin a save: `mover` has read an older version.
-  bool moved(const Located& what, const Caller& mover);
+  bool moved(const Located& what, const RowId& to, const Caller& mover);
   /// Call it before `saver` gives the name `at` to a file, without the lock of a row. `source`: the old name of that
   /// file, if it has one. Fails as a put does; the save must not go on then.
   Task<Result<Unit>> keep(RowId at, Caller saver, std::optional<RowId> source = std::nullopt);
@@ -39,7 +39,7 @@ class UnreadVersions {
     bool is_removal = false;    // see ReadHistory::read_before()
   };
   /// Returns null if no save can lose `what`.
-  const Gone* note(const Located& what, bool is_removal);
+  const Gone* note(const Located& what, const RowId& to, bool is_removal);
   Task<Result<Unit>> put_back(RowId at, Gone gone, EventId read);
 
   Shared& shared_;

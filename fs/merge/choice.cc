@@ -33,7 +33,7 @@ const Shown* chosen_beside(const View& view, const Shown& leaving, std::string_v
   return found == view.names.end() ? nullptr : &*found;
 }
 
-std::vector<Save> saves_discarded(const View& view, const Shown& chosen, const std::vector<Dot>& dots) {
+std::vector<Save> saves_discarded(const Row& row, const View& view, const Shown& chosen, const std::vector<Dot>& dots) {
   std::vector<Save> out;
   if (!can_be_chosen(chosen)) return out;
   std::vector<const Shown*> discarded;
@@ -60,6 +60,14 @@ std::vector<Save> saves_discarded(const View& view, const Shown& chosen, const s
     for (const auto& last : past.seen) {
       if (!known.has_seen(last)) add(first_unseen(last, one->facts, known));
     }
+  }
+  // The marker of a removal that has chosen these bytes has seen them, and must not end them.
+  for (const auto& version : row.versions) {
+    const auto marker = version.tombstone ? facts_of(version) : Facts{};
+    const auto is_seen = [&](const Save& save) { return marker.has_seen(save); };
+    if (!marker.is_removal || marker.recent.empty() || std::ranges::none_of(chosen.facts.content, is_seen)) continue;
+    std::erase(out, marker.recent.front());
+    out.push_back(marker.recent.front());
   }
   return out;
 }

@@ -17,7 +17,8 @@ namespace kinfs::fs {
 /// is enough, since it passes its list on when it leaves too. `name` is that of the row.
 const Shown* chosen_beside(const View& view, const Shown& leaving, std::string_view name);
 
-/// Returns Step::undone for a version that continues `chosen`, in a put that supersedes `dots` of `view`.
-std::vector<Save> saves_discarded(const View& view, const Shown& chosen, const std::vector<Dot>& dots);
+/// Returns Step::undone for a version that continues `chosen`, in a put that supersedes `dots` of `view`. `row` has
+/// the markers that will stand beside it.
+std::vector<Save> saves_discarded(const Row& row, const View& view, const Shown& chosen, const std::vector<Dot>& dots);
 
 }  // namespace kinfs::fs

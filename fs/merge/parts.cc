@@ -129,6 +129,11 @@ Part merge_parts(const std::vector<const Part*>& parts) {
       const bool is_new = std::find(content.begin(), content.end(), save) == content.end();
       if (is_new && part->digest == out.digest && content.size() < kMaxLineage) content.push_back(save);
     }
+    // These protect the bytes that have just joined from a marker that has seen them (choice.h).
+    auto& undone = out.facts.undone;
+    for (const auto& save : part->digest == out.digest ? part->facts.undone : std::vector<Save>()) {
+      if (std::ranges::count(undone, save) == 0 && undone.size() < kMaxLineage) undone.push_back(save);
+    }
   }
   return out;
 }

@@ -125,6 +125,16 @@ std::vector<PastName> names_in_view(const PastNode& view, const PastFolder& fold
   return out;
 }
 
+/// A save by a removal makes a new file without a past. The unread version beside it names the one that was read
+/// (fs/files/unread_versions.h).
+Facts facts_for_merge(const Shown& one, const Shown& other) {
+  auto out = one.facts;
+  if (!other.left || common_save(one.facts, other.facts)) return out;
+  const auto read = std::ranges::find(other.facts.recent, other.branch.base, &Save::event);
+  if (read != other.facts.recent.end()) out.seen.push_back(*read);
+  return out;
+}
+
 }  // namespace
 
 Task<Result<PastNodes>> PastViews::children(PastNode parent, std::string name, std::int64_t least_ns) {
@@ -357,17 +367,19 @@ Task<Result<PastNodes>> PastViews::of_bases(const PastNode& parent, const std::s
   const NamePlace place{layer.id, parent.record.name};
   auto folder = co_await reader_.folder(layer.id, least_ns);
   if (!folder) co_return pass(std::move(folder));
-  std::map<std::string, Facts> live;
+  std::map<std::string, Shown> live;
   const auto names = (*folder)->names_at(place.second, kNeverNs);
   for (const auto& one : names) {
     FolderPtr body;
     Result<std::vector<PastName>> files = std::vector<PastName>(1, one);
     if (one.shown.entry.body) files = co_await linked(one.shown, kNeverNs, least_ns, parent.snapshot, &body);
     if (!files) co_return pass(std::move(files));
-    for (const auto& file : *files) live[file.shown.name] = file.shown.facts;
+    for (const auto& file : *files) live[file.shown.name] = file.shown;
   }
   if (name == parent.sibling || !live.contains(name) || !live.contains(parent.sibling)) co_return PastNodes();
-  auto found = co_await reader_.ancestor(place, live[parent.sibling], live[name]);
+  auto one = facts_for_merge(live[parent.sibling], live[name]);
+  auto other = facts_for_merge(live[name], live[parent.sibling]);
+  auto found = co_await reader_.ancestor(place, std::move(one), std::move(other));
   if (found) co_return PastNodes(1, version_node(name, *found, layer));
   if (found.error().code == Errc::kNotFound) co_return PastNodes();
   co_return pass(std::move(found));

@@ -161,6 +161,7 @@ Task<Result<RowClient::Inside>> RowClient::look_inside(DirectoryId id) {
     if (!page) co_return pass(std::move(page));
     if (is_first) inside.place = std::move(page->place);
     for (const auto& [name, row] : page->rows) {
+      inside.has_own_files |= has_own_files(row->row);
       for (const auto& shown : row->view.unseen) inside.unseen.emplace_back(name, shown.entry);
       for (const auto& shown : row->view.names) {
         inside.has_names = true;
@@ -268,10 +269,11 @@ RowChange RowClient::with_chosen(RowChange removal, const Shown& what, bool is_m
   if (chosen->plain && view.names.size() == 2) entry.branch.reset();
   // A plain name that moves is not discarded. It may come back, and its late changes are to follow it.
   Step step{.is_edit = is_moved && what.plain};
-  if (!step.is_edit) step.undone = saves_discarded(view, *chosen, what.dots);
+  auto row = removal.before->row;
+  std::ranges::copy(removal.put.add, std::back_inserter(row.versions));
+  if (!step.is_edit) step.undone = saves_discarded(row, view, *chosen, what.dots);
   auto anew = version(removal.before, chosen->dots, chosen, entry, std::move(step));
   anew.host = chosen->version.host;
-  anew.time_ns = chosen->version.time_ns;
   removal.put.base = superseding(removal.put.base, chosen->dots);
   removal.put.add.push_back(std::move(anew));
   return keeping_names(std::move(removal));

@@ -120,7 +120,7 @@ Task<Result<Unit>> Decider::decide(Contest contest, std::size_t kept, std::optio
   entry->generation = std::max(entry->generation, view.generation);
   auto dots = spent_markers(view, &parent.facts, /*takes_name=*/true);
   for (const auto& shown : view.names) dots.insert(dots.end(), shown.dots.begin(), shown.dots.end());
-  const auto discarded = text ? std::vector<Save>() : saves_discarded(view, parent, dots);
+  const auto discarded = text ? std::vector<Save>() : saves_discarded(contest.row->row, view, parent, dots);
   for (const auto& shown : view.names) {
     if (std::ranges::count(discarded, shown.facts.self.event, &Save::event) == 0) facts.see(shown.facts);
     // The facts of a linked sibling are those of its body. A put that is taken back must not bring the pointer back.

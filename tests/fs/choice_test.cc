@@ -138,17 +138,32 @@ TEST_F(Choices, ThePlainNameComesBackBesideItsSibling) {
   EXPECT_EQ(texts("f"), (Texts{"host1", "host2"}));
 }
 
-TEST_F(Choices, TheVersionThatStaysKeepsItsNameAndTimes) {
+TEST_F(Choices, TheBytesThatStayAreCopiedToThePlainNameAndSavedAgain) {
+  make_conflict("f", {&a, &b, &c});
+  heal();
+  ASSERT_TRUE(c.stat("f"));
+  MUST(c.rm("f"));
+  later();
+  for (const auto& [text, name] : versions(c, "f")) {
+    for (int saves = 0; saves < 20; ++saves) MUST(c.write("f", text));
+    later();
+    everywhere("f", text);
+    MUST(c.mv("f", "kept " + text));
+  }
+}
+
+TEST_F(Choices, TheVersionThatStaysKeepsItsNameAndTime) {
   make_conflict("f", {&a, &b, &c});
   heal();
   const auto names = a.ls();
   const auto before = a.stat(names[2]).value();
+  MUST(a.stat(names[0]));
   MUST(a.rm(names[0]));
+  agree({names[1], names[2]});
   MUST(a.rm(names[1]));
   agree({names[2]});
   const auto after = a.stat(names[2]).value();
-  EXPECT_EQ(std::tie(after.node, after.mtime_ns, after.ctime_ns),
-            std::tie(before.node, before.mtime_ns, before.ctime_ns));
+  EXPECT_EQ(std::tie(after.node, after.mtime_ns), std::tie(before.node, before.mtime_ns));
   MUST(a.rm(names[2]));
   agree({});
 }

@@ -554,6 +554,7 @@ TEST_F(Files, TwoCallsAtOnce) {
 // --- what it costs ---
 
 TEST_F(Costs, CreateWriteChmodUtimensClose) {
+  MUST(a.write("first", "the first write of each second asks for the room"));
   MUST(a.mkdir("d"));
   (void)a.stat("d");
   cluster.calls = {};

@@ -178,6 +178,20 @@ TEST_F(OwnFiles, TheyOutlastAFolderThatIsRemovedAndMadeAgain) {
   EXPECT_EQ(c.read("p/.env"), "first");
 }
 
+TEST_F(OwnFiles, TheyOutlastARenamedFolderThatIsMadeAgainBeforeAMenderLooks) {
+  diverge();
+  MUST(a.mkdir("draft"));
+  MUST(a.mv("p", "draft/app"));
+  MUST(a.mv("draft", "project"));
+  later();
+  MUST(a.remove_all("project"));
+  MUST(a.mkdir("project"));
+  MUST(a.mkdir("project/app"));
+  mend();
+  agree({"project"});
+  EXPECT_EQ(b.read("project/app/.env"), "of b");
+}
+
 TEST_F(OwnFiles, ALateSaveBringsTheFolderBackForItsHost) {
   diverge();
   cut(b);
@@ -205,13 +219,14 @@ TEST_F(OwnFiles, AFileThatOutlivedItsFolderOutlivesItsRule) {
   diverge();
   cut(b);
   MUST(a.rm("p/.env"));
-  MUST(rmdir(a, true));
+  MUST(a.remove_all("p"));
   MUST(cluster.wait(b.fs.setattr(b.node_of("p/.env").value(), {.mode = 0600}, 0, {})));
   heal();
   mend();
   ASSERT_EQ(b.read("p/.env"), "of b");
   MUST(rule(a, false));
   MUST(cluster.wait(end_own_files_in(b.fs.shared(), b.fs.shared().directory_of(*b.node_of("p")).value())));
+  mend();
   expect("of b", "of b", "of b");
 }
 

@@ -28,6 +28,7 @@ TEST_F(FullDisk, AWriteFailsAndLeavesNothingBehind) {
 TEST_F(FullDisk, SmallFilesFitWhenLargeOnesDoNot) {
   cluster.usage.room_for_blocks = 3 * kBlockBytes;
   MUST(a.write_at(note, 3, std::string(2 * kBlockBytes, 'x'), true));
+  cluster.usage.room_for_blocks = kBlockBytes;
   REFUSED(a.write_at(note, 0, std::string(2 * kBlockBytes, 'x'), true), Errc::kNoSpace);
   cluster.usage.room_for_blocks = 0;
   MUST(a.write("small", "fits"));
@@ -48,6 +49,7 @@ TEST_F(FullDisk, ASaveThatDoesNotFitLeavesTheOldVersion) {
   cluster.usage.room_for_blocks = 3 * kBlockBytes;
   const auto copy = a.open("note", {.write = true, .truncate = true}).value();
   MUST(a.write_at(copy, 0, std::string(2 * kBlockBytes, 'x')));
+  cluster.usage.room_for_blocks = kBlockBytes;
   REFUSED(a.write_at(copy, 2 * kBlockBytes, std::string(2 * kBlockBytes, 'x')), Errc::kNoSpace);
   REFUSED(a.close(copy), Errc::kNoSpace);
   everywhere("note", "old");

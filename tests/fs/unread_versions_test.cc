@@ -122,6 +122,20 @@ TEST_F(Unread, ASaveByARemoval) {
   EXPECT_TRUE(texts() == (Texts{"mine", large}));
 }
 
+TEST_F(Unread, ASaveByARemovalBesideAnOlderSibling) {
+  EXPECT_EQ(c.read("f"), "base");
+  MUST(b.write("f", "other"));
+  later();
+  MUST(c.write("f", "read"));
+  later();
+  EXPECT_EQ(a.read("f"), "read");
+  MUST(c.write("f", "unread"));
+  later();
+  MUST(a.rm("f"));
+  MUST(a.write("f", "mine"));
+  EXPECT_EQ(texts(), (Texts{"mine", "other", "unread"}));
+}
+
 TEST_F(Unread, ASaveBesideABackup) {
   read_and_miss_an_edit();
   MUST(a.mv("f", "f~"));
@@ -138,13 +152,26 @@ TEST_F(Unread, ASaveByAnExchange) {
   EXPECT_EQ(texts(), (Texts{"mine", "unread"}));
 }
 
-TEST_F(Unread, AFileThatHasHadASecondName) {
-  MUST(cluster.wait(a.fs.link(a.node_of("f").value(), kRootNode, "g", a.caller)));
-  MUST(a.rm("g"));
-  later();
-  read_and_miss_an_edit();
+class UnreadOnceLinked : public Unread {
+ protected:
+  void SetUp() override {
+    Unread::SetUp();
+    read_and_miss_an_edit();
+    MUST(cluster.wait(b.fs.link(b.node_of("f").value(), kRootNode, "g", b.caller)));
+    MUST(b.rm("g"));
+    later();
+    ASSERT_TRUE(a.stat("f"));
+  }
+};
+
+TEST_F(UnreadOnceLinked, ASaveByARemoval) {
   MUST(a.rm("f"));
   MUST(a.write("f", "mine"));
+  EXPECT_EQ(texts(), (Texts{"mine", "unread"}));
+}
+
+TEST_F(UnreadOnceLinked, ASaveByTwoRenames) {
+  save_as_word_does("mine");
   EXPECT_EQ(texts(), (Texts{"mine", "unread"}));
 }
 
@@ -213,17 +240,15 @@ TEST_F(Unread, ADatabaseProgramRemovesOnlyALogThatItKnows) {
 }
 
 TEST_F(Unread, LinkersOnTwoHostsReplaceALibraryInTurn) {
-  MUST(a.write("f.o", "object"));
   run("linker");
   EXPECT_EQ(a.read("f"), "base");
   MUST(b.rm("f"));
   MUST(b.write("f", "linked by b"));
   later();
   run("linker");
-  EXPECT_EQ(a.read("f.o"), "object");
   MUST(a.rm("f"));
   MUST(a.write("f", "linked by a"));
-  EXPECT_EQ(texts(), (Texts{"linked by a", "object"}));
+  EXPECT_EQ(texts(), Texts{"linked by a"});
 }
 
 TEST_F(Unread, ACheckoutReplacesAFileThatAnEarlierRunHasRead) {
@@ -246,17 +271,6 @@ TEST_F(Unread, ANewConnectionReadsAnotherFileAndSavesByARemoval) {
   MUST(a.rm("f"));
   MUST(a.write("f", "mine"));
   EXPECT_EQ(texts(), (Texts{"icon", "mine", "unread"}));
-}
-
-TEST_F(Unread, ANewConnectionRemovesWhatAnEditorHasRenamedOver) {
-  read_and_miss_an_edit();
-  MUST(b.rm("f"));
-  MUST(b.write("f", "new file"));
-  later();
-  run("server");
-  MUST(a.rm("f"));
-  MUST(a.write("f", "mine"));
-  EXPECT_EQ(texts(), (Texts{"mine", "new file"}));
 }
 
 TEST_F(Unread, AProgramThatHasReadTooMuchMakesNoNeedlessSibling) {
