@@ -9,6 +9,7 @@ namespace kinfs::fs {
 namespace {
 
 constexpr std::int64_t kMostCheckPauseMs = 60'000;  // between two looks at whether a process has ended
+constexpr std::int64_t kRememberProgramMs = 30 * 86'400'000LL;  // after its last read
 
 bool contains(const std::vector<Dot>& dots, const Dot& dot) {
   return std::find(dots.begin(), dots.end(), dot) != dots.end();
@@ -48,9 +49,10 @@ void ReadHistory::opened(const RowId& id, const std::string& name, const Shown& 
   skips_program = skips_program || skips_programs_(id.directory);
   const auto program = program_of(caller);
   if (const auto earlier = opens_.find({id, name, program}); earlier != opens_.end()) remove(earlier);
-  auto& older = readers_[program].older;
-  older.add({id.directory, name}, shown.facts, std::nullopt, own_);
-  if (older.bytes() > limits_.older) shrink_older(program);
+  auto& reads = readers_[program];
+  reads.since_ms = env_.mono_ms();
+  reads.older.add({id.directory, name}, shown.facts, std::nullopt, own_);
+  if (reads.older.bytes() > limits_.older) shrink_older(program);
 }
 
 void ReadHistory::claim_name(const RowId& id, const std::string& name, const Caller& caller) {
@@ -217,7 +219,7 @@ std::optional<Shown> ReadHistory::read_before(const RowId& id, const RowState& s
   const auto process = process_of(caller);
   if (open == nullptr || !process) return std::nullopt;
   open->removed = true;  // put() has missed the marker if this was an older read
-  const bool is_rebuild = readers_.contains(*process) && !open->shown.facts.is_same_file(gone.facts);
+  const bool is_rebuild = !open->shown.facts.is_same_file(gone.facts);
   if (is_removal && !opens_.contains({id, id.name, *process}) && is_rebuild) return std::nullopt;
   auto seen = seen_at(*open, state, gone);
   if (seen.shown.version.event == gone.version.event || !is_edited_since(gone, seen.shown)) return std::nullopt;
@@ -259,7 +261,8 @@ void ReadHistory::tick() {
     // Most processes end young.
     if (is_due) reads.next_check_ms = now_ms + std::min(now_ms - reads.since_ms, kMostCheckPauseMs);
     const auto* process = std::get_if<ProcessId>(&id);
-    const bool has_ended = is_due && process != nullptr && env_.has_ended(*process);
+    const bool has_ended =
+        process != nullptr ? is_due && env_.has_ended(*process) : now_ms - reads.since_ms > kRememberProgramMs;
     while (has_ended && !reads.recent.empty()) remove(reads.recent.oldest().value);
     it = has_ended ? readers_.erase(it) : std::next(it);
   }

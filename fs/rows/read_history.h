@@ -70,13 +70,13 @@ class ReadHistory {
   /// version that `caller` has read in its place; nullopt if it knows `gone`, or has not read the file at all.
   ///
   /// A linker replaces a library by a new file, and has read it in an earlier run. So with `is_removal`, the read of a
-  /// program does not count if the process has inputs here, and `gone` is another file than the one that was read.
+  /// program does not count if `gone` is another file than the one that was read.
   std::optional<Shown> read_before(const RowId& id, const RowState& state, const Shown& gone, const Caller& caller,
                                    bool is_removal);
   /// The mount goes on after its process has died. The processes that run now may have read any file, so a
   /// version by another host than `host` counts as unseen until they read it again.
   void resume(const std::string& host) { lost_until_ms_ = env_.mono_ms(), host_ = host; }
-  /// Forgets the processes that have ended, and keeps to Limits::all.
+  /// Forgets the processes that have ended and the programs that are out of use, and keeps to Limits::all.
   void tick();
   std::size_t bytes() const;
 
@@ -102,12 +102,13 @@ class ReadHistory {
   using ReaderId = std::variant<ProcessId, ProgramId>;
   using OpenKey = std::tuple<RowId, std::string, ReaderId>;
   using Opens = std::map<OpenKey, Open>;
-  /// A program has only those reads in `recent` on which it has saved since. It never ends, so it forgets its `older`
-  /// reads when they grow too many; marks would make needless siblings for good.
+  /// A program has only those reads in `recent` on which it has saved since. It hardly ends, so it forgets its `older`
+  /// reads when they grow too many; marks would make needless siblings for weeks.
   struct Reads {
     LruMap<const Open*, Opens::iterator> recent;
     OlderReads older;
-    std::int64_t since_ms = 0, next_check_ms = 0;
+    std::int64_t since_ms = 0;  // of the first read of a process, or the last one of a program
+    std::int64_t next_check_ms = 0;
     bool skips_program = false;  // see skip_programs_in()
     std::size_t bytes() const { return recent.bytes() + older.bytes(); }
   };

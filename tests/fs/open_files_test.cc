@@ -167,7 +167,7 @@ TEST_F(KeptOpen, AnEditorIsProtectedAfterWeeksAndSearches) {
   EXPECT_EQ(versions(), (Texts{"colleague", "mine again"}));
   EXPECT_EQ(c.ls().size(), 3003U);
   a.env.first_ended = 0;
-  later(60'000);
+  later(31 * 86'400'000LL);  // the reads of a program outlast its processes
   EXPECT_EQ(reads().bytes(), 0U);
 }
 

@@ -145,7 +145,9 @@ SimMount& MixedRun::new_mount(std::size_t host) {
       std::make_unique<SimMount>(world_, host, std::bind_front(&Programs::shows, &programs_, host), mounts_.size()));
   mount.client().use(locals_[host]);
   const auto bound = [this] { return static_cast<std::size_t>(world_.chance() < 0.5 ? 0 : 1 << 20); };
-  mount.files().shared().rows.history().set_limits({bound(), bound()});
+  fs::ReadHistory::Limits limits{bound(), bound()};
+  if (mix_[Mix::kOffice]) limits.older = 1 << 20;  // without room, the reads of a process that has ended are forgotten
+  mount.files().shared().rows.history().set_limits(limits);
   return mount;
 }
 
