@@ -62,8 +62,8 @@ Result<void> check_mountpoint(const std::string& directory) {
   return {};
 }
 
-/// Makes and closes a directory at which this host expects the mount, even if the mount then fails. Refuses files in
-/// any other. Returns whether it has early files that the mount is to take in.
+/// Makes and closes a directory at which this host expects the mount, even if the mount then fails. Returns whether it
+/// has early files that the mount is to take in.
 Result<bool> prepare_mountpoint(const MountOptions& options, const std::string& socket, const std::string& directory) {
   const auto known = user_mounts(socket)[directory];
   const bool is_known = known.volume == options.volume;
@@ -74,18 +74,17 @@ Result<bool> prepare_mountpoint(const MountOptions& options, const std::string& 
   if (mount_at(directory)) return false;  // looking into an automount would start it
   const bool is_closed = kinfs::fs::is_closed_mount_point(socket, directory);
   const bool has_files = has_early_files(directory);
-  if (!is_known && !is_closed) {
-    if (!has_files) return false;
-    return fail(Errc::kRefused, printable(directory) +
-                                    " is not empty: mounting would hide its files; use an empty "
-                                    "directory, or add --import");
-  }
+  if (!is_known && !is_closed) return false;
   if (has_files && !is_closed && known.is_own) return true;
   (void)kinfs::fs::close_mount_point(socket, directory);  // mount.kinfs tries again, and logs a failure
   if (has_files)
     complain(fmt::format("note: the files that were put into {} meanwhile are not shared; see `kinfs status`",
                          printable(directory)));
   return false;
+}
+
+bool has_foreign_files(const std::string& socket, const std::string& directory) {
+  return !mount_at(directory) && !kinfs::fs::is_closed_mount_point(socket, directory) && has_early_files(directory);
 }
 
 /// Starts the daemon of this user's own host if `socket` is its socket, and no systemd is there to do it.
@@ -224,6 +223,11 @@ int mount(const MountOptions& options) {
   if (!session) return give_up(session.error());
   if (auto known = check_has_files(*session, options.volume); !known) return give_up(known.error());
   const MountOptions whole{socket, options.volume, directory, options.options, false, options.importer};
+  if (!*has_files && has_foreign_files(socket, directory)) {
+    return give_up(
+        {Errc::kRefused, printable(directory) +
+                             " is not empty: mounting would hide its files; use an empty directory, or add --import"});
+  }
   if (const auto kept = options.keeps ? keep_id_maps(socket, options.volume, options.options) : Result<void>(); !kept)
     complain(kept.error().text);
   if (options.keeps && has_user_host()) return mount_at_each_login(whole);
