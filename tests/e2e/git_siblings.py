@@ -7,7 +7,7 @@ from collections.abc import Iterator
 import lab as e2e
 from conflicts import ANNA, BERT, DONE, REFUSED, ConflictTest
 from hosts import SHARED
-from lab import must, read, wait_until, write
+from lab import must, read, wait_until
 from moving_in import Moving, fill
 from web_lab import USER, WebTest
 

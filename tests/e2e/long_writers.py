@@ -206,22 +206,6 @@ class Near(LabTest):
                                                     "select * from pragma_integrity_check").fetchall()
             wait_until(lambda: not glob.glob(self.path(1, "c.db*")) and state() == [(2,), ("ok",)], 15, folder)
 
-    def test_the_log_of_an_idle_database_is_not_applied_to_what_another_host_has_committed(self):
-        self.use(1, "pragma journal_mode=wal", "create table t(x)")
-        self.arrive(1, 3)
-        self.lab.cut(3)
-        self.addCleanup(self.lab.heal)
-        with self.start(1) as idle:
-            self.execute(idle, "insert into t values('desktop')")
-            self.use(3, "insert into t values('laptop')")
-            self.lab.heal()
-            wait_until(lambda: os.path.getsize(self.path(3, "c.db-wal")) > 0, 10, "the log of the database")
-            self.arrive(1, 3)
-            self.use(3, "select * from t")
-            self.arrive(3, 1)
-            self.execute(idle, "insert into t values('later')")
-        self.assertEqual(self.rows(), {"desktop", "laptop", "later"})
-
 
 class Roaming(Near):
     options = ("--roaming",)  # host 1 is near
@@ -266,6 +250,22 @@ class Roaming(Near):
             self.use(3, "insert into t values('laptop')")
             self.arrive(3, 1)
         self.assertEqual(self.rows(), {"desktop", "laptop"})
+
+    def test_the_log_of_an_idle_database_is_not_applied_to_what_another_host_has_committed(self):
+        self.use(1, "pragma journal_mode=wal", "create table t(x)")
+        self.arrive(1, 3)
+        self.lab.cut(3)
+        self.addCleanup(self.lab.heal)
+        with self.start(1) as idle:
+            self.execute(idle, "insert into t values('desktop')")
+            self.use(3, "insert into t values('laptop')")
+            self.lab.heal()
+            wait_until(lambda: os.path.getsize(self.path(3, "c.db-wal")) > 0, 10, "the log of the database")
+            self.arrive(1, 3)
+            self.use(3, "select * from t")
+            self.arrive(3, 1)
+            self.execute(idle, "insert into t values('later')")
+        self.assertEqual(self.rows(), {"desktop", "laptop", "later"})
 
 
 if __name__ == "__main__":

@@ -564,9 +564,7 @@ TEST_F(Costs, CreateWriteChmodUtimensClose) {
   Change change;
   change.mode = 0600;
   MUST(cluster.wait(a.fs.setattr(file->node, change, file->handle, a.caller)));
-  Change times;
-  times.mtime_ns = 5;
-  MUST(cluster.wait(a.fs.setattr(file->node, times, 0, a.caller)));
+  MUST(cluster.wait(a.fs.setattr(file->node, {.mtime_ns = 5}, 0, a.caller)));
   MUST(a.close(*file));
   EXPECT_EQ(cluster.calls.puts, 2u) << "the name, since another host must not make it too, and the content";
   EXPECT_EQ(cluster.calls.put_rows, 2u);

@@ -293,7 +293,7 @@ class History {
   struct {
     std::uint64_t block_bytes = UINT64_MAX, own_bytes = UINT64_MAX;
     PastOwner bearer;
-  } measured_;  // by the last measure_shortages()
+  } measured_;                          // by the last measure_shortages()
   std::uint64_t unfollowed_bytes_ = 0;  // that a tight bearer has given up, and this history has not
   LonePast lone_;
   bool has_no_copies_ = false, keeps_lone_ = false, has_obeyed_ = false;
