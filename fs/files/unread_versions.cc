@@ -63,8 +63,11 @@ Task<Result<Unit>> UnreadVersions::keep(RowId at, Caller saver, std::optional<Ro
   const bool comes_back =
       coming != nullptr && (coming->entry.body ? shared_.rows.known(body_of(coming->entry)) == gone.row
                                                : coming->entry.file_id == unread.entry.file_id);
+  // A person who gives the name to its sibling has seen the conflict, and settles it.
+  const auto sibling = source ? parse_sibling_name(source->name) : std::nullopt;
+  const bool is_save = !comes_back && !(sibling && RowId{source->directory, sibling->plain_name} == at);
   const auto read =
-      comes_back ? std::nullopt : shared_.rows.history().read_before(at, *gone.row, unread, saver, gone.is_removal);
+      is_save ? shared_.rows.history().read_before(at, *gone.row, unread, saver, gone.is_removal) : std::nullopt;
   if (read) {
     auto done = co_await put_back(at, gone, read->version.event);
     if (!done) co_return done;

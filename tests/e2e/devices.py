@@ -1,5 +1,4 @@
 """Common ground for the tests of kinfs-devices(7): its commands, its example files, and a cluster with a gateway."""
-import json
 import os
 import re
 import unittest
@@ -100,9 +99,3 @@ class GatewayTest(unittest.TestCase):
         for top in tops or (self.on(self.server), self.on(self.desktop)):
             wait_until(lambda: self.versions(top, name) == sorted(contents), 30,
                        lambda: f"{name} has {contents} in {top}: {files_in(top)}")
-
-    def history(self):
-        """Returns the contents of all present and past versions in the folder of the test."""
-        lines = self.desktop.must("kinfs", "log", "--json", f"{SHARED}/{self.folder}").splitlines()
-        copies = (self.desktop.path(json.loads(line)["copy"]) for line in lines)
-        return {read(copy).decode() for copy in copies if os.path.isfile(copy)}

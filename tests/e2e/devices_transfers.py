@@ -69,8 +69,7 @@ class Transfers:
 
         # A new connection has a new process, which has not read the file.
         self.put(self.connect(), "other", "device")
-        self.expect("other", "device")
-        self.assertIn("desktop other", self.history())
+        self.expect("other", "desktop other", "device")
 
     def test_a_mount_that_is_down(self):
         self.work(self.server, "printf first >notes")

@@ -136,6 +136,21 @@ TEST_F(Unread, ASaveByARemovalBesideAnOlderSibling) {
   EXPECT_EQ(texts(), (Texts{"mine", "other", "unread"}));
 }
 
+TEST_F(Unread, AFileServerSettlesAConflictByRmAndMv) {
+  EXPECT_EQ(a.read("f"), "base");
+  cut(b);
+  MUST(a.write("f", "mine"));
+  later();
+  MUST(b.write("f", "unread"));
+  heal();
+  const auto sibling = a.ls().back();
+  ASSERT_EQ(a.read(sibling), "mine");
+  ASSERT_TRUE(a.stat("f"));
+  MUST(a.rm("f"));
+  MUST(a.mv(sibling, "f"));
+  EXPECT_EQ(texts(), Texts{"mine"});
+}
+
 TEST_F(Unread, ASaveBesideABackup) {
   read_and_miss_an_edit();
   MUST(a.mv("f", "f~"));
