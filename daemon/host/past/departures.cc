@@ -36,18 +36,21 @@ struct Heir {
   fs::Fate fate = fs::Fate::kRemoved;
 };
 
+/// Whether `live` only lists `old` as discarded (fs/merge/choice.h). It also lists a version that was taken back, but
+/// that one was made from its bytes.
+bool is_chosen_over(const fs::Facts& live, const fs::Facts& old) {
+  const auto is_known = [&](const fs::Save& save) { return old.has_seen(save); };
+  return !live.has_seen(old.self) && std::ranges::none_of(live.content, is_known);
+}
+
 /// Returns the version of `after` that says best what has become of `old`.
 Heir heir_of(const fs::Facts& old, const Row& after) {
   const auto weight = [](fs::Fate fate) { return fate == fs::Fate::kReplaced ? 2 : fate == fs::Fate::kMoved ? 1 : 0; };
-  const auto removes_old = [&](const Version& one) { return one.tombstone && fs::facts_of(one).has_seen(old.self); };
   Heir out{.fate = after.is_live() ? fs::Fate::kDiscarded : fs::Fate::kRemoved};
   for (const auto& version : after.versions) {
     if (fs::only_keeps_names(version)) continue;
     Heir one{&version, fs::facts_of(version)};
-    if (!one.facts.descends_from(old.self)) continue;
-    // A sibling that has stayed at a removal does not continue the removed version (fs/merge/choice.h).
-    const bool has_stayed = !version.tombstone && !one.facts.has_seen(old.self);
-    if (has_stayed && std::ranges::any_of(after.versions, removes_old)) continue;
+    if (!one.facts.descends_from(old.self) || (!version.tombstone && is_chosen_over(one.facts, old))) continue;
     if (version.tombstone && one.facts.place) one.fate = fs::Fate::kMoved;
     if (version.tombstone ? one.facts.is_backup : one.facts.is_same_file(old)) one.fate = fs::Fate::kReplaced;
     // The marker of one removed link may have stood beside `old` for long, while other links kept the file.
