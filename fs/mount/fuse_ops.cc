@@ -163,7 +163,7 @@ void op_setattr(fuse_req_t req, fuse_ino_t node, struct stat* st, int set, fuse_
 void op_readlink(fuse_req_t req, fuse_ino_t node) {
   run(
       req, kReadlink, About::kNode, [&](Filesystem& fs) { return fs.readlink(node); },
-      [](Server&, fuse_req_t r, std::string target) { fuse_reply_readlink(r, target.c_str()); });
+      [](Server&, fuse_req_t r, const std::string& target) { fuse_reply_readlink(r, target.c_str()); });
 }
 
 void op_mknod(fuse_req_t req, fuse_ino_t parent, const char* name, mode_t mode, dev_t device) {

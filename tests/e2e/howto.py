@@ -48,7 +48,7 @@ class Reader(joining.Joining):
         self.code, self.followed = "", set()
         for name in ("server", "desktop", "laptop"):
             getattr(self, name).must("sh", "-ec", f"hostname {name}; mount -t tmpfs -o size=1g none /mnt; "
-                                     "mkdir /mnt/new; mount --mkdir -t tmpfs none /mnt/backup")
+                                     "mkdir /mnt/new /mnt/backup")
         self.desktop.must("sh", "-ec", "mount -t tmpfs none /var/lib; mkdir /var/lib/kinfs")  # which can be renamed
 
     def as_user(self, host, line, *settings):
@@ -143,6 +143,7 @@ class Howto(Reader):
         self.assertEqual(described(self.laptop.path("/srv/old"), False), self.files)
 
     def files_are_removed(self):
+        self.server.must("mount", "-t", "tmpfs", "none", "/mnt/backup")
         self.follow("BACK UP")
         self.server.must("sh", "-c", "kinfs backup --confirm </etc/kinfs/backup.password")
         for folder in ("thesis", "photos"):

@@ -116,8 +116,10 @@ class Mounted(WithLocalFolders):
         self.lists(2, "", "app")
         self.sh(2, "kinfs restore app")
         self.show("one", "two", None)
+        self.sh(3, "kinfs restore app")
+        self.show("one", "two", "first")
         self.sh(2, "kinfs per-host --undo --name .env .")
-        self.assertEqual(sorted(self.sh(2, "cat app/.env*").split()), ["one", "two"])
+        self.assertEqual(sorted(self.sh(2, "cat app/.env*").split()), ["first", "one", "two"])
 
     def test_a_folder_becomes_local_only_with_all_versions(self):
         self.diverge()

@@ -38,7 +38,7 @@ class Choices : public Hosts {
   }
   void keep(Mount& host, const std::string& plain, const std::string& text, Way way) {
     const auto all = versions(host, plain);
-    const auto kept = all.at(text);
+    const auto& kept = all.at(text);
     if (way == Way::kResolve) return resolve(host, plain, kept);
     for (const auto& [other, name] : all) {
       if (name == kept || (way == Way::kMv && kept != plain)) continue;
