@@ -36,6 +36,13 @@ const Shown* find_linked(const RowState& body, std::string_view pointer, std::st
   return it == names.end() ? nullptr : &*it;
 }
 
+/// Whether another mount than `own` has made the bytes of a version after its ancestor `opened`.
+bool is_edited_by_others(const Facts& now, const EventId& opened, ClientId own) {
+  const auto ancestor = std::ranges::find(now.recent, opened, &Save::event);
+  const auto is_news = [&](const Save& save) { return save.event.client != own && ancestor->hlc < save.hlc; };
+  return ancestor != now.recent.end() && std::ranges::any_of(now.content, is_news);
+}
+
 }  // namespace
 
 Task<Result<Located>> Lookup::locate(DirectoryId directory, std::string name, Freshness fresh, std::uint32_t thread) {
@@ -132,8 +139,13 @@ Task<Result<Located>> Lookup::locate_told(DirectoryId directory, std::string nam
   const auto told = own != nullptr ? numbers_.node_for(out->at, *out->row, *own) : shared_.inodes.told(out->at, name);
   const auto* meant = told == 0 ? nullptr : numbers_.shown_of(*out->row, out->at, told);
   if (meant == nullptr || meant == out->shown) co_return out;
-  out->shown = meant;
   const auto open = files_.find(told);
+  // A save by removal would destroy such a sibling, and UnreadVersions keeps only what had the plain name.
+  const auto* inode = own != nullptr || is_target || open || meant->plain ? nullptr : shared_.inodes.find(told);
+  if (inode != nullptr && out->shown->plain &&
+      is_edited_by_others(meant->facts, inode->sized, shared_.rows.own_client()))
+    co_return out;
+  out->shown = meant;
   out->file = open && open->attached() ? open : nullptr;
   co_return out;
 }

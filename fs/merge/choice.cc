@@ -37,12 +37,13 @@ std::vector<Save> saves_discarded(const Row& row, const View& view, const Shown&
   std::vector<Save> out;
   if (!can_be_chosen(chosen)) return out;
   std::vector<const Shown*> discarded;
-  for (const auto& one : view.names) {
-    if (one.name != chosen.name && can_be_chosen(one) && std::ranges::count(dots, one.version.dot) != 0)
-      discarded.push_back(&one);
-  }
-  Facts known;
+  Facts known;  // a save of any version that stays must not be listed, or the chosen one would replace that version
   known.see(chosen.facts);
+  for (const auto& one : view.names) {
+    const bool goes = one.name != chosen.name && std::ranges::count(dots, one.version.dot) != 0;
+    if (goes && can_be_chosen(one)) discarded.push_back(&one);
+    if (!goes) known.see(one.facts);
+  }
   // A version keeps only the last kMaxLineage of these, so the ones that protect it come last.
   const auto add = [&](const Save& save) {
     std::erase_if(out, [&](const Save& one) { return one.event == save.event; });

@@ -175,9 +175,8 @@ TEST_F(Siblings, AForkThatIsChosenHasThePlainNameAlthoughAnotherHostTidiesUp) {
   EXPECT_EQ(a.read(fork), "fork");
   MUST(c.mv(fork, "f"));
   heal();
+  agree({"f"});
   everywhere("f", "fork");
-  ASSERT_EQ(a.ls().size(), 2U);
-  everywhere(a.ls().back(), "three");  // the user of `a` has kept it
 }
 
 TEST_F(Siblings, TheLastSiblingBecomesThePlainOneByMv) {

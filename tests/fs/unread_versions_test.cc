@@ -136,6 +136,32 @@ TEST_F(Unread, ASaveByARemovalBesideAnOlderSibling) {
   EXPECT_EQ(texts(), (Texts{"mine", "other", "unread"}));
 }
 
+TEST_F(Unread, ItsRemovalLaterTakesNoOtherSiblingAlong) {
+  for (auto* host : {&a, &c}) EXPECT_EQ(host->read("f"), "base");
+  MUST(b.write("f", "other"));
+  later();
+  MUST(c.write("f", "unread"));
+  later();
+  ASSERT_TRUE(a.stat("f"));
+  MUST(a.rm("f"));
+  MUST(a.write("f", "mine"));
+  ASSERT_EQ(texts(), (Texts{"mine", "other", "unread"}));
+  const auto names = c.ls();
+  MUST(c.rm(*std::ranges::find(names, "unread", [this](const std::string& name) { return c.read(name); })));
+  EXPECT_EQ(texts(), (Texts{"mine", "other"}));
+}
+
+TEST_F(Unread, TheNameThatTheKernelKnowsHasBecomeASibling) {
+  for (auto* host : {&a, &c}) EXPECT_EQ(host->read("f"), "base");
+  MUST(b.write("f", "sibling"));
+  later();
+  MUST(c.write("new", "plain"));
+  MUST(c.mv("new", "f"));
+  later();
+  save_as_word_does("mine");
+  EXPECT_EQ(texts(), (Texts{"mine", "plain", "sibling"}));
+}
+
 TEST_F(Unread, AFileServerSettlesAConflictByRmAndMv) {
   EXPECT_EQ(a.read("f"), "base");
   cut(b);
