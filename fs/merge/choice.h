@@ -1,4 +1,4 @@
-// What a person has chosen by settling a conflict stays, although another person has chosen otherwise on another host.
+// The version that a person keeps in a conflict stays, although another person has chosen otherwise on another host.
 //
 // To remove a sibling says nothing of the versions that stay, so two such removals would take both versions. Therefore
 // the chosen version is put anew, and lists the saves of the discarded ones in Facts::undone. No version or marker that

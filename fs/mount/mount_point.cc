@@ -68,7 +68,7 @@ struct ClosedRecord {
   }
   static std::optional<ClosedRecord> read(const std::string& file) {
     struct stat st {};
-    // Whoever may write beside the socket must not make root give folders away.
+    // A user who may write beside the socket must not make root give folders away.
     const bool is_trusted = ::lstat(file.c_str(), &st) == 0 && (st.st_uid == 0 || st.st_uid == ::geteuid());
     std::istringstream in(is_trusted ? read_whole_file(file, std::size_t{2} * PATH_MAX).value_or("") : "");
     ClosedRecord out;

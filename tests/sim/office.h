@@ -37,7 +37,7 @@ class Office {
 
  private:
   enum class Way : std::uint8_t { kInPlace, kRename, kRemoval, kTwoRenames, kBackup };
-  /// What must be found of one file. Nothing, once a program has stopped halfway: then it has removed the file itself.
+  /// The texts that must be found of one file. A program that stops halfway voids them: it has removed the file.
   struct Promised {
     std::vector<Bytes> texts;
     bool is_void = false;
