@@ -22,7 +22,7 @@ add_library(kinfs_core STATIC
             core/upkeep/room.cc core/upkeep/scrub.cc core/upkeep/surrender.cc core/upkeep/tree_refs.cc
             core/upkeep/contacts.cc core/upkeep/inventory.cc core/upkeep/shedding.cc
             core/leases/lease_holder.cc core/leases/write_gate.cc
-            core/members/bans.cc core/members/level_keeper.cc core/block_sender.cc
+            core/members/bans.cc core/block_sender.cc
             core/locks/lease_table.cc core/locks/lock_coordinator.cc core/locks/lock_voter.cc core/locks/tally.cc
             core/reconcile.cc core/save_checks.cc
             core/commit_barrier.cc core/rows/commit.cc core/rows/value_patches.cc core/calls.cc)

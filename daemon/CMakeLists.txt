@@ -15,7 +15,7 @@ add_library(kinfs_host STATIC host/commands.cc host/host.cc host/name_feed.cc ho
             host/past/mass_changes.cc host/past/pressure.cc host/checkpoint.cc host/seeding.cc host/tree/row_index.cc
             host/past/shared_blocks.cc host/past/snapshot_care.cc)
 target_sources(kinfs_host PRIVATE base/problem.cc base/status.cc host/status/attention.cc host/status/clocks.cc
-               host/status/levels.cc host/status/node_status.cc)
+               host/status/node_status.cc)
 target_sources(kinfs_host PRIVATE host/past/fork_log.cc)
 target_sources(kinfs_host PRIVATE host/tree/folder_trail.cc host/tree/pattern_audit.cc)
 target_sources(kinfs_host PRIVATE host/copies/census.cc host/copies/count.cc host/copies/damage_log.cc

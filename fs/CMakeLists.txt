@@ -34,7 +34,7 @@ target_link_libraries(kinfs_restore PUBLIC kinfs_past)
 target_compile_options(kinfs_restore PRIVATE ${KINFS_RUN_ONCE})  # so g++ 14 refuses the precompiled header
 
 # The calls of commands to a mount.
-add_library(kinfs_control STATIC control/channel.cc control/older_calls.cc control/service.cc)
+add_library(kinfs_control STATIC control/channel.cc control/service.cc)
 target_link_libraries(kinfs_control PUBLIC kinfs_restore)
 
 # The mount: connects the file system to the kernel.

@@ -3,7 +3,7 @@ kinfs_layer_root(storage storage)
 # The data model, and the interface of a store.
 add_library(kinfs_storage STATIC base/result.cc base/base64.cc base/bytes.cc base/whole_file.cc model/key.cc
             model/version.cc model/crdt.cc model/crdt_codec.cc model/layouts.cc model/volumes.cc model/volumes_codec.cc
-            model/record_codec.cc model/contact.cc model/bans.cc model/record_keys.cc model/format_level.cc
+            model/record_codec.cc model/contact.cc model/bans.cc model/record_keys.cc
             model/block_patch.cc disk/store.cc disk/sum_trees.cc disk/damage.cc disk/data_directory.cc base/heap.cc
             base/printable.cc base/standard_streams.cc base/compression.cc model/block_marks.cc disk/block_delta.cc
             base/checksum.cc base/sha256.cc model/dot_dates.cc model/page_sums.cc)

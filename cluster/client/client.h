@@ -59,7 +59,7 @@ struct RowPut {
   /// right. The Client fills it in.
   std::vector<std::uint64_t> previous;
   /// Blocks that `add` names and that are not put yet, with the root of their tree among them; at most
-  /// kMaxBlocksOfCommit in one put. Only from format level 3 on.
+  /// kMaxBlocksOfCommit in one put.
   std::vector<NewBlock> blocks = {};
 };
 
@@ -87,7 +87,7 @@ struct PutResult {
   std::vector<std::pair<Bytes, Row>> unseen = {};
   bool perhaps_put = false;  // it was refused, and some host may have its versions all the same
   bool wants_blocks_first = false;  // nothing was done (cluster/core/rows/commit.h); Client::put never returns this
-  /// An earlier attempt of this request may have been done. Hosts below FormatLevel::kCopies may not say so.
+  /// An earlier attempt of this request may have been done.
   bool was_repeated = false;
 };
 
@@ -185,8 +185,6 @@ class Client {
   /// Greater than every clock this client has made or seen in any answer. If the wall clock is set back by an hour,
   /// it begins anew, as after a restart.
   virtual Hlc next_hlc() = 0;
-  /// The cluster's format level, as far as answers have told it. New versions use no field of a higher one.
-  virtual FormatLevel format_level() const = 0;
   /// The writer's name in new versions.
   virtual const std::string& host() const = 0;
 };

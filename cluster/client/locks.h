@@ -59,7 +59,7 @@ struct LockCall {
 
 struct LockResult {
   enum class Verdict : std::uint8_t {
-    kNotShared = 0,  // other hosts take no part: this one roams, the format level is too low, or the file is local
+    kNotShared = 0,  // other hosts take no part: this one roams, or the file is local
     kGranted = 1,    // by a majority of the owners
     kAlone = 2,      // no majority is in reach, and no owner in reach objects
     kRefused = 3,    // another holder has `obstacle`

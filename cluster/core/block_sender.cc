@@ -16,8 +16,6 @@ constexpr std::uint64_t kDeltasOfRound = 8;
 constexpr std::uint32_t kMissesBeforePause = 4, kBlocksOfPause = 16;
 }  // namespace
 
-bool BlockSender::uses_patches() const { return core_.dots.level() >= FormatLevel::kComplete; }
-
 Result<WriteBlock> BlockSender::stored(const BlockKey& key, NodeId to, Order order, const BlockFilter& is_unsent) {
   WriteBlock out{key};
   const bool is_in_order = order == Order::kAsPut;
@@ -38,7 +36,6 @@ Result<WriteBlock> BlockSender::stored(const BlockKey& key, NodeId to, Order ord
 }
 
 SharedBytes BlockSender::delta_of_new(const BlockKey& key, ByteView bytes) {
-  if (core_.dots.level() < FormatLevel::kWriters) return nullptr;
   return delta_of(key, bytes, {core_.age_ms() + 1, /*finds_shifted=*/false, /*may_repeat=*/true});
 }
 
@@ -53,7 +50,7 @@ bool BlockSender::is_busy() const { return round_ == core_.round() && deltas_of_
 
 bool BlockSender::tries_delta(NodeId receiver) {
   const auto it = misses_.find(receiver);
-  if (it == misses_.end() || it->second.pause == 0) return core_.dots.level() >= FormatLevel::kWriters;
+  if (it == misses_.end() || it->second.pause == 0) return true;
   --it->second.pause;
   return false;
 }

@@ -20,8 +20,6 @@ namespace kinfs::cluster {
 class BlockSender {
  public:
   explicit BlockSender(Core& core) : core_(core) {}
-  /// Whether all hosts can keep patches.
-  bool uses_patches() const;
   enum class Order : std::uint8_t {
     kAsPut,  // hints and journals: the receiver has got the older blocks, and may have this one
     kAny,    // anti-entropy: the receiver lacks this block, and perhaps its bases

@@ -69,7 +69,6 @@ void Core::note_traffic(NodeId peer, const Body& body) {
 
 void Core::adopt(Only<Membership>, LayoutHistory history, const std::vector<Member>& members) {
   const auto before = peers.members();
-  if (dots.level() >= FormatLevel::kWriters) history.allow_absence();
   placement_.set(std::move(history));
   std::set<NodeId> gone;
   for (const auto& [node, role] : placement.history().head().roles) {
@@ -318,12 +317,10 @@ Message Core::stamped(Message message) {
   const bool is_question = !is_answer(message.body) && !is_one_of<Ping, Reap, Reclaim>(message.body);
   if (is_question && !bug(PlantedBug::kAwaitSilently)) peers_.awaits(message.to, now);
   bans.stamp(message);
-  message.level = dots.level();
-  message.reads = reads_;
-  // The other messages stay readable for a release that is too old, which learns the format level from them.
+  // The other messages stay plain, so that each release finds the format in them.
   const bool has_contents =
       is_one_of<WriteRows, HandOver, ReadRowReply, ReadPageReply, WriteBlock, ReadBlockReply>(message.body);
-  message.is_compressed = has_contents && dots.level() >= FormatLevel::kWriters && is_far(message.to);
+  message.is_compressed = has_contents && is_far(message.to);
   // If the configuration lists the hosts, a new or older disk may look like one after a power cut.
   message.lacks_rows = config.members_grow ? dots.lacks_any() : dots.lacks_blocks();
   return message;

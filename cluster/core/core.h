@@ -147,9 +147,6 @@ class Core {
   /// Whether enough owners of a block are among its `holders`: W, or at least one if all the others are full. That
   /// may be the old word of an absent host, which is no reason to give up a copy.
   bool is_held(std::uint16_t partition, const std::vector<NodeId>& holders) const;
-  /// The format levels that this host reads, which each message tells.
-  HostLevels reads() const { return reads_; }
-  void set_reads(Only<LevelKeeper>, HostLevels levels) { reads_ = levels; }
   /// Changes are noted only while mounts follow them.
   void set_has_followers(Only<ChangeFeed>, bool has_some) { has_followers_ = has_some; }
 
@@ -223,8 +220,7 @@ class Core {
   /// Whether this node roams, and gives its journal to other roaming hosts, since it reaches no near one.
   bool needs_carriers() const {
     const auto is_gate = [this](NodeId node) { return !placement.head().roams(node) && peers.healthy(node); };
-    return roams() && dots.level() >= FormatLevel::kWriters &&
-           std::ranges::none_of(placement.head().preference(0), is_gate);
+    return roams() && std::ranges::none_of(placement.head().preference(0), is_gate);
   }
   /// Whether both this node and `node` roam, and the line between them is much better than that to `near`.
   bool is_neighbour(NodeId node, NodeId near) const;
@@ -318,7 +314,7 @@ class Core {
   /// `asked`: see GuardRows::add_to().
   void send(std::uint64_t origin, NodeId to, std::uint64_t id, std::uint32_t ttl_ms, Body body, LayoutId layout,
             const Body* asked = nullptr);
-  /// Adds the bans and the format levels, which each message tells. Notes that a question awaits its answer.
+  /// Adds the bans, which each message tells. Notes that a question awaits its answer.
   Message stamped(Message message);
   /// Answers a client, or the node that forwarded its request. Drops the answer when its deadline has passed.
   void answer(std::uint64_t origin, const Asker& asker, Answer answer);
@@ -391,7 +387,6 @@ class Core {
   ChangedFiles changed_files_, unswept_files_;
   CommitBarrier barrier_;
   std::set<std::uint64_t> held_now_;  // the tokens of the syncs for which outputs of this round wait
-  HostLevels reads_;
   std::mt19937_64 random_;
   std::size_t bytes_held_ = 0;
   bool is_short_of_room_ = false, is_full_ = false;

@@ -29,7 +29,6 @@ class BanKeeper;
 class Contacts;
 class Core;
 class Horizon;
-class LevelKeeper;
 class Membership;
 class Reaper;
 class Surrender;
@@ -128,13 +127,6 @@ class DotSource {
     meta_.bans = std::move(bans);
     return meta_;
   }
-  /// Sets the format level and the members' words, and returns the record to save.
-  NodeMeta with_level(Only<LevelKeeper>, FormatLevel level, LevelWords words) {
-    meta_.level = level;
-    meta_.level_words = std::move(words);
-    return meta_;
-  }
-  FormatLevel level() const { return meta_.level; }
   /// Sets the volumes, and returns the record to save.
   NodeMeta with_volumes(Only<VolumeTable>, Volumes volumes) {
     meta_.volumes = std::move(volumes);

@@ -47,6 +47,11 @@ void Heartbeat::tick() {
   }
 }
 
+bool Heartbeat::note_format(const Message& message) {
+  peers_.has_format(message.from, message.format);
+  return message.format == kFormat;
+}
+
 void Heartbeat::note_sender(const Message& message) {
   peers_.heard(message.from, core_.now);
   core_.observe_clock(message.hlc);
@@ -106,22 +111,20 @@ Pong Heartbeat::pong(NodeId to) const {
     // A journal that moves is no reason to worry, nor is a roaming host that is away.
     const bool counts = target == kJournal ? core_.journal_waits() : !core_.placement.head().roams(target);
     if (counts) out.owes += core_.store.hint_count(target);
-    if (target == to || core_.way_to(target) == to) *out.owes_you += core_.store.hint_count(target);
+    if (target == to || core_.way_to(target) == to) out.owes_you += core_.store.hint_count(target);
   }
   out.is_short_of_room = core_.is_short_of_room();
-  out.needs_stamp = std::max<std::uint32_t>(refs_.needs_stamp(), 1);
+  out.needs_stamp = refs_.needs_stamp();
   out.given_percent = static_cast<std::uint32_t>(100 * anti_entropy_.given());
   out.lacks = core_.dots.lacks_any() || core_.lacks_blocks();
   out.grants_leases = core_.config.leases;
   out.wall_ms = core_.now.wall_ms;
-  out.rule = std::max(core_.config.rule, kCommonRule);
   return out;
 }
 
 Gossip Heartbeat::gossip(bool reply) const {
   auto out = membership_.gossip(reply);
   out.volumes = volumes_.on_disk();
-  out.level_words = levels_.words();
   return out;
 }
 

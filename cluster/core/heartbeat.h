@@ -9,7 +9,6 @@
 #include <utility>
 
 #include "cluster/core/core.h"
-#include "cluster/core/members/level_keeper.h"
 #include "cluster/core/members/membership.h"
 #include "cluster/core/members/volume_table.h"
 #include "cluster/core/upkeep/anti_entropy.h"
@@ -22,17 +21,18 @@ namespace kinfs::cluster {
 class Heartbeat {
  public:
   Heartbeat(Core& core, Membership& membership, VolumeTable& volumes, Horizon& horizon, AntiEntropy& anti_entropy,
-            const LevelKeeper& levels, Contacts& contacts, const TreeRefs& refs)
+            Contacts& contacts, const TreeRefs& refs)
       : core_(core),
         membership_(membership),
         volumes_(volumes),
         horizon_(horizon),
         anti_entropy_(anti_entropy),
-        levels_(levels),
         contacts_(contacts),
         refs_(refs) {}
   void start() { peers_.start(core_.now); }
   void tick();
+  /// Returns whether the sender has the format of this node. Else drop the message: that host counts as away.
+  bool note_format(const Message& message);
   /// Notes what a message tells of its sender, whatever it is about.
   void note_sender(const Message& message);
   void heard(const Message& message, Pong pong);
@@ -51,7 +51,6 @@ class Heartbeat {
   VolumeTable& volumes_;
   Horizon& horizon_;
   AntiEntropy& anti_entropy_;
-  const LevelKeeper& levels_;
   Contacts& contacts_;
   const TreeRefs& refs_;
   Peers& peers_ = core_.own_peers(this);

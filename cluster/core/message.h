@@ -14,6 +14,7 @@
 
 #include "client/client.h"
 #include "storage/disk/store.h"
+#include "storage/model/format.h"
 #include "storage/model/layouts.h"
 
 namespace kinfs::cluster {
@@ -124,7 +125,7 @@ struct HoldTreesRequest {
 struct ChangesRequest {
   ClientId client{};
   std::uint64_t after = 0;
-  std::optional<bool> wants_lease = {};  // none: a release that knows no leases
+  bool wants_lease = false;
 };
 using Request = std::variant<GetRequest, ScanRequest, PutRequest, PutBlockRequest, GetBlockRequest, UsageRequest,
                              AdminRequest, AdmitRequest, SyncBlocksRequest, ChangeMemberRequest, VolumesRequest,
@@ -171,12 +172,11 @@ struct Pong {
   std::vector<NodeId> reaches;                 // nodes that answered the sender lately, at most kMaxReached
   std::uint64_t owes = 0;                      // rows and blocks that the sender keeps for near hosts which lack them
   bool lacks = false;                          // rows or blocks may be missing at the sender
-  std::int64_t wall_ms = 0;                    // the sender's clock; 0: an older release, which does not say
-  PlacementRule rule = kCommonRule;            // the latest that the sender knows
-  std::optional<std::uint64_t> owes_you = {};  // rows and blocks that go to the receiver; none: an older release
+  std::int64_t wall_ms = 0;                    // the sender's clock
+  std::uint64_t owes_you = 0;                  // rows and blocks that go to the receiver
   bool is_short_of_room = false;               // see upkeep/room.h
   std::uint32_t given_percent = 0;             // Node::given() of the sender
-  std::uint32_t needs_stamp = 0;               // changes when the sender needs fewer trees; 0: an older release
+  std::uint32_t needs_stamp = 0;               // changes when the sender needs fewer trees
   bool grants_leases = false;                  // the sender takes an AskLease
 };
 inline constexpr std::size_t kMaxReached = 1024;
@@ -189,8 +189,7 @@ struct Gossip {
   Layouts layouts = {};
   std::vector<std::pair<NodeId, Hlc>> horizons = {};  // see horizon.h
   Volumes volumes = {};
-  Hlc limit = {};  // no floor of the sender is above this clock
-  LevelWords level_words = {};
+  Hlc limit = {};                  // no floor of the sender is above this clock
   bool covers_all_floors = false;  // no floor of any host is above `limit` (Horizon::can_date)
   std::uint64_t dates_sum = 0;     // DotDates::sum() of the sender's table
   DotDates dates = {};             // that table, in reply to another sum
@@ -203,7 +202,6 @@ struct Gossip {
 struct ReadRow {
   RowKey key;
   std::optional<Digest128> known = std::nullopt;
-  bool knows_lacks = true;  // the asker heeds ReadRowReply::lacks; earlier versions did not
   bool to_restore = false;  // the asker's copy is damaged: a roaming host does not put the answer off
 };
 struct ReadRowReply {
@@ -219,7 +217,6 @@ struct ReadPage {
   Bytes from;
   ScanLimit limit;
   std::optional<Digest128> known = std::nullopt;  // of the asker's page, see digest_of (replica.h)
-  bool knows_lacks = true;                        // as in ReadRow
 };
 struct ReadPageReply {
   RowPage page;
@@ -247,7 +244,7 @@ struct WriteRows {
   bool sync = false;
   std::vector<NodeId> hint_for;
   bool exclusive = false;
-  // From format level 3 on. A receiver that lacks the base of any patch takes nothing, and refuses with kNotFound.
+  // A receiver that lacks the base of any patch takes nothing, and refuses with kNotFound.
   std::vector<NewBlock> blocks = {};  // of a commit (rows/commit.h)
   std::vector<ValuePatch> values = {};
 };
@@ -439,7 +436,7 @@ struct OpeningId {
   auto operator<=>(const OpeningId&) const = default;
 };
 inline constexpr std::size_t kMostAskedOpenings = 512;
-/// Asks which of these openings the receiver has, together with all rows that they rely on. From format level 4 on.
+/// Asks which of these openings the receiver has, together with all rows that they rely on.
 struct CheckOpenings {
   std::vector<OpeningId> openings;
 };
@@ -517,10 +514,9 @@ struct Message {
   std::uint32_t ttl_ms = 0;  // how long the asker still waits; the receiver drops the message after that
   Hlc hlc;                   // the sender's clock
   Body body;
-  std::optional<std::uint64_t> ban_sum = {};  // see members/ban_list.h; none: a release that knows no bans
+  std::uint64_t ban_sum = 0;  // see members/ban_list.h
   Bans bans = {};
-  FormatLevel level = {};  // of the cluster, as far as the sender knows (members/level_keeper.h)
-  HostLevels reads = {};
+  std::uint32_t format = kFormat;  // of the sender; if it is another one, the message has only its hosts and its ttl
   Bytes lane_word = {};  // from one transport to the other (net/lanes.h)
   bool lacks_rows = false;  // the sender's disk is new, older or damaged, and not filled yet
   bool is_compressed = false;  // on the line, as far as that pays
@@ -553,7 +549,7 @@ struct ClientFrame {
   std::uint32_t ttl_ms = 0;  // requests only
   Hlc hlc;
   std::variant<Request, Answer> body;
-  FormatLevel level = {};  // in a request, the highest that the client reads; in an answer, the cluster's
+  std::uint32_t format = kFormat;  // of the sender; if it is another one, the body says nothing but its kind
 };
 
 }  // namespace kinfs::cluster

@@ -74,7 +74,6 @@ Result<void> Node::start(Time now) {
   parts_->volumes.start(meta);
   parts_->heartbeat.start();
   parts_->contacts.start(meta, /*is_new=*/!*stored);
-  if (auto read = parts_->levels.start(meta, /*is_new=*/!*stored); !read) return read;
   core.rest.start(core.now.mono_ms);
   if (auto started = parts_->hints.start(); !started) return started;
   parts_->lock_voter.start(/*is_new=*/!*stored);
@@ -118,7 +117,7 @@ void Node::receive(Message message, Time now) {
   core.begin_round(this, now);
   if (message.to != core.config.self || !core.peers.is_member(message.from)) return;
   if (core.bans.has(message.from) && !core.bug(PlantedBug::kHearBanned)) return;
-  if (!parts_->levels.accepts(message)) return;
+  if (!parts_->heartbeat.note_format(message)) return;
   core.count(&Counters::messages_in);
   parts_->bans.heard(message);
   parts_->heartbeat.note_sender(message);
@@ -191,7 +190,6 @@ void Node::tick(Time now) {
   parts_->deferred.look_again();
   parts_->membership.tick();
   parts_->bans.tick();
-  parts_->levels.tick();
   parts_->volumes.tick();
   parts_->transition.tick();
   parts_->horizon.tick();
@@ -200,12 +198,6 @@ void Node::tick(Time now) {
   // No other host has what is missing here.
   if (core.dots.lacks_any() && parts_->membership.is_alone()) core.has_what_they_have({});
   if (core.dots.lacks_blocks() && parts_->membership.is_alone()) core.has_their_blocks({});
-}
-
-FormatLevel Node::meet_client(FormatLevel reads, Time now) {
-  parts_->core.set_time(this, now);
-  parts_->levels.meet_client(reads);
-  return format_level();
 }
 
 void Node::wake(Time now) {
@@ -383,8 +375,6 @@ std::uint64_t Node::send_spared_blocks() {
   return parts_->core.store.hint_count(kSpared);
 }
 bool Node::journal_waits() const { return parts_->core.journal_waits(); }
-FormatLevel Node::format_level() const { return parts_->core.dots.level(); }
-LevelView Node::levels() const { return parts_->levels.view(); }
 SpaceView Node::space() const { return parts_->reclaimer.view(); }
 bool Node::is_full() const { return parts_->core.is_full(self()); }
 RoomView Node::room() const {

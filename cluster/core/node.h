@@ -69,8 +69,6 @@ struct NodeConfig {
   bool members_grow = false;
   /// Finds the owners where hosts do not join. Else the latest rule that this node knows.
   PlacementRule rule = PlacementRule::kRing;
-  FormatLevel reads = FormatLevel::kLineages;  // the highest level that this daemon reads
-  std::uint32_t mounts_call_ms = 15'000;       // each mount of this host sends a request within this time
   /// Those of `members` that roam (layout.h).
   std::set<NodeId> roaming;
   /// 0: `members` are only hosts to ask for the real members. No request is served until one has answered.
@@ -147,29 +145,21 @@ struct PeerView {
   std::vector<NodeId> reached_by;      // other nodes that it answers
   std::uint64_t owes = 0;              // rows and blocks that it keeps for other hosts, as it said last
   bool lacks = false;                  // whether rows or blocks may be missing there, as it said last
-  /// How far its clock was ahead of this node's when it answered last; nullopt: it did not say.
+  /// How far its clock was ahead of this node's when it answered last; nullopt: not known yet.
   std::optional<std::int64_t> clock_ahead_ms = {};
   std::uint64_t pongs = 0;                    // that it has sent since this node started
-  std::optional<std::uint64_t> owes_us = {};  // Pong::owes_you, as it said last
+  std::uint64_t owes_us = 0;                  // Pong::owes_you, as it said last
   std::uint32_t given_percent = 0;            // see Pong
   bool is_unasked = false;                    // this node rests, and the peer has answered the last probe
+  std::uint32_t format = kFormat;             // as it said last; a peer with another one counts as away
 };
 
 /// A host that is shut out (members/bans.h).
 struct BanView {
   NodeId node{};
   std::vector<NodeId> not_heard;  // members that are not known to have the ban
-  std::vector<NodeId> unable;     // members of a release that knows no bans
+  std::vector<NodeId> unable;     // further such members, which have another format
   std::vector<NodeId> let_in;     // other members that it let in before its ban
-};
-
-/// The format level (members/level_keeper.h).
-struct LevelView {
-  FormatLevel level = {};
-  FormatLevel wanted = {};  // the highest that this daemon reads
-  /// The members, perhaps this one among them, that keep the level from rising or cannot read it. nullopt: no word of
-  /// that member is known.
-  std::map<NodeId, std::optional<HostLevels>> behind;
 };
 
 /// The room for blocks (upkeep/room.h).
@@ -189,7 +179,6 @@ struct RoomView {
 struct SpaceView {
   std::map<NodeId, std::uint64_t> kept_bytes;  // as counted last; a block may count for several members
   std::vector<NodeId> waits_for;               // no block at all is erased until these are back
-  std::optional<NodeId> older_member;          // the reason for that: it runs an older release; none: too many hosts
 };
 
 /// Counts since the start of the node.
@@ -268,9 +257,6 @@ class Node {
   std::int64_t next_tick_ms() const;
   /// The time since the node last worked (rest.h), as of its last input; 0 while it works.
   std::int64_t rested_ms() const;
-  /// Notes that a client which reads up to level `reads` has sent a request, and returns the cluster's format level.
-  /// The caller must refuse the request if that is higher. Has no effects.
-  FormatLevel meet_client(FormatLevel reads, Time now);
   /// Ends a rest, and has all peers probed for a moment. Has no effects.
   void wake(Time now);
   /// Whether peers() is up to date: after wake(), once each peer has answered or is suspected.
@@ -324,8 +310,6 @@ class Node {
   bool would_wait(const RowKey& key) const;
   /// Whether this host roams, and has been given all rows.
   bool has_first_copy() const;
-  FormatLevel format_level() const;
-  LevelView levels() const;
   RoomView room() const;
   /// Whether this host goes without blocks, since its disk is full or has hardly any room since.
   bool is_full() const;

@@ -14,7 +14,6 @@
 #include "cluster/core/leases/write_gate.h"
 #include "cluster/core/locks/lock_coordinator.h"
 #include "cluster/core/members/bans.h"
-#include "cluster/core/members/level_keeper.h"
 #include "cluster/core/members/membership.h"
 #include "cluster/core/members/volume_table.h"
 #include "cluster/core/rows/blocks.h"
@@ -51,7 +50,6 @@ struct NodeParts {
   NodeParts& operator=(const NodeParts&) = delete;
 
   Core core;
-  LevelKeeper levels{core};
   Horizon horizon{core};
   PartitionSums sums{core};
   Shedding shedding{core};
@@ -91,7 +89,7 @@ struct NodeParts {
                         {[this] { anti_entropy.members_changed(); }, [this](Gossip& out) { horizon.add_to(out); }}};
   BanKeeper bans{core, membership};
   VolumeTable volumes{core};
-  Heartbeat heartbeat{core, membership, volumes, horizon, anti_entropy, levels, contacts, tree_refs};
+  Heartbeat heartbeat{core, membership, volumes, horizon, anti_entropy, contacts, tree_refs};
   Transition transition{core, membership, anti_entropy, replication, reads, blocks, gate};
   ForwardsTaken forwards_taken;
   Admission admission{core, membership, replication, reads, blocks, forwarder};

@@ -90,8 +90,6 @@ enum class PlantedBug : std::uint32_t {
   kDropOrphans,           // what is written to a file that has lost its name goes nowhere
   kCloseEarly,            // no version says that its writer still has it open
   kForgetReads,           // a mount forgets what a living process has read
-  kRaiseWithoutAbsent,    // the format level rises although a host that is away cannot read it
-  kRaiseWithoutMounts,    // the format level rises although a mount cannot read it
   kForgetLeases,          // an owner that has just restarted votes as if it knew all locks
   kForgetLockOwners,      // new owners grant locks without regard to the owners before them
   kLockByOneVote,         // the consent of one owner grants a lock
@@ -165,7 +163,7 @@ enum class PlantedBug : std::uint32_t {
   kCopyOnMove,      // a move leaves the file under its old name too
   kReturnRemoved,   // a removed file is put again later
   kDenyDone,        // a removal is carried out, and reported as refused
-  kShortMemory,     // versions name their last ancestors alone, at any format level
+  kShortMemory,     // versions name their last ancestors alone
   kForgetBranches,  // an edit of a sibling does not carry its branch on
   kForgetModes,     // a version does not say when its attributes were changed
   kDropOtherLinks,  // the removal of a link takes the file's other links too

@@ -74,8 +74,7 @@ Task<Result<PutResult>> RequestClient::put(VolumeId volume, Bytes partition_key,
   for (const auto& [sort_key, row] : done->unseen) saw(volume, partition_key, sort_key, row);
   for (auto& row : done->rows) {
     if (std::ranges::count(row.added, Dot{}) == 0) continue;
-    const bool was_sent_once = !done->was_repeated && format_level() >= FormatLevel::kCopies;
-    if (is_first_try) row.reuse = was_sent_once ? PutRowResult::Reuse::kProved : PutRowResult::Reuse::kPossible;
+    if (is_first_try) row.reuse = done->was_repeated ? PutRowResult::Reuse::kPossible : PutRowResult::Reuse::kProved;
     if (leave_used_boot(boot, {row.context})) row.reuse = PutRowResult::Reuse::kProved;
   }
   co_return done;
@@ -168,8 +167,7 @@ Task<Result<Changes>> RequestClient::changes(std::uint64_t after, bool wants_lea
 }
 
 Task<Result<LockResult>> RequestClient::lock(Bytes, LockCall call) {
-  // Below that level, the daemon may be of a release that does not know the request.
-  if (roams() || format_level() < FormatLevel::kComplete) co_return LockResult{};
+  if (roams()) co_return LockResult{};
   Request request = std::move(call);
   co_return part_of<LockResult>(co_await ask(std::move(request)));
 }

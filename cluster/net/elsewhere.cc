@@ -137,7 +137,7 @@ void Elsewhere::ask_whether_ready() {
 }
 
 bool Elsewhere::probe(std::uint64_t id) {
-  const auto probe = encode(ClientFrame{id, kProbeTtlMs, {}, Request{AdminRequest{kReadyCommand, {}}}, kLatestLevel});
+  const auto probe = encode(ClientFrame{id, kProbeTtlMs, {}, Request{AdminRequest{kReadyCommand, {}}}});
   return line_.send(probe.header, encode_hop({boot_, mono_us(), kProbeTtlMs}), nullptr);
 }
 
@@ -149,6 +149,10 @@ bool Elsewhere::read_one(Heard& heard) {
   if (message.parts > 2 || payload.size() > kMaxBlockBytes) return false;
   auto received = receive_client_frame(message.header.view(), message.parts == 2 ? share(Bytes(payload)) : nullptr);
   if (!received || !std::holds_alternative<Answer>(received->value.body)) return false;
+  if (received->value.format != kFormat) {
+    reason_ = "runs another release of kinfs";
+    return false;
+  }
   if (received->value.id == ClientFrame::kFarewell) return false;
   heard_ms_ = awake_ms();
   probing_ = false;

@@ -50,13 +50,18 @@ std::optional<Result<Answer>> Guest::answer() {
       return fail(Errc::kCorrupt, fmt::format("the answer of {} cannot be read; does it run another version of kinfs?",
                                               invitation_.host));
     }
+    if (received->value.format != kFormat) {
+      return fail(Errc::kRefused,
+                  fmt::format("{} runs {} release of kinfs than this host: give both the same one", invitation_.host,
+                              received->value.format < kFormat ? "an older" : "a newer"));
+    }
     if (received->value.id == last_id_) return std::move(*answer);  // else it came too late
   }
   return std::nullopt;
 }
 
 Result<Admitted> Guest::ask(const AdmitRequest& host, std::uint32_t timeout_ms) {
-  const auto header = share(encode(ClientFrame{++last_id_, timeout_ms, {}, Request{host}, kLatestLevel}).header);
+  const auto header = share(encode(ClientFrame{++last_id_, timeout_ms, {}, Request{host}}).header);
   const std::uint64_t boot = std::random_device{}() | 1ull << 32;
   auto deadline = awake_ms() + timeout_ms;
   bool sent = false;

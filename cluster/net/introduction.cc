@@ -26,7 +26,6 @@ std::string encode_introduction(const Introduction& introduction) {
                     {"secret_key", to_hex(introduction.client_keys.secret_key)},
                     {"ready", introduction.ready},
                     {"roams", introduction.roams},
-                    {"leases", introduction.grants_leases},
                     {"self", static_cast<std::uint64_t>(introduction.self)},
                     {"hosts", std::move(hosts)}};
   return out.dump(-1, ' ', false, Json::error_handler_t::replace);
@@ -39,7 +38,6 @@ Result<Introduction> decode_introduction(std::string_view json) {
     out.client_keys = {key_of(in.at("public_key").get<std::string>()), key_of(in.at("secret_key").get<std::string>())};
     out.ready = in.at("ready").get<bool>();
     out.roams = in.value("roams", false);
-    out.grants_leases = in.value("leases", false);
     out.self = NodeId{in.value("self", std::uint64_t{0})};
     bool good = !out.client_keys.public_key.empty() && !out.client_keys.secret_key.empty();
     for (const auto& host : in.at("hosts")) {

@@ -24,8 +24,7 @@ struct Introduction {
   /// that has just started would answer from its own disk alone, and could show an older state than another host has
   /// shown.
   bool ready = true;
-  bool roams = false;  // then there are no hosts, and the daemon takes a ChangesRequest
-  bool grants_leases = true;  // then it takes one on a near host too
+  bool roams = false;  // then there are no hosts
   NodeId self{};
 };
 
@@ -35,14 +34,14 @@ inline constexpr const char* kIntroductionCommand = "others";
 /// may send.
 inline constexpr const char* kReadyCommand = "ready";
 
-/// JSON: {public_key, secret_key, ready, roams, leases, self, hosts[{name, address, public_key}]}, keys in hexadecimal.
+/// JSON: {public_key, secret_key, ready, roams, self, hosts[{name, address, public_key}]}, keys in hexadecimal.
 std::string encode_introduction(const Introduction& introduction);
 /// Fails with kCorrupt for anything else.
 Result<Introduction> decode_introduction(std::string_view json);
 
 /// JSON: {ready}.
 std::string encode_ready(bool ready);
-/// Returns true for anything else: an older daemon does not know the question.
+/// Returns true for anything else.
 bool decode_ready(std::string_view json);
 
 }  // namespace kinfs::cluster

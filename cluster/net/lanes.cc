@@ -1,7 +1,5 @@
-// A word is a wish (the source port, in 8 bytes), an offer (that port, and a key), or an offer and then a wish. The
-// wish of release 0.3.0 is one letter, and asks for a further port; each release ignores the wish of the other.
-//
-// Two bits above the port choose the cipher. Releases before 0.5.0 neither read nor repeat them, and so keep to AES.
+// A word is a wish (the source port, in 8 bytes), an offer (that port, and a key), or an offer and then a wish. Two
+// bits above the port choose the cipher.
 #include "cluster/net/lanes.h"
 
 #include <linux/sockios.h>

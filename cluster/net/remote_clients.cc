@@ -123,8 +123,10 @@ void RemoteClients::take(std::uint64_t number, Connection& c, ByteView header, S
     ++counters_.dropped_late;
     return reply(number, request.id, Error{Errc::kTimeout, "the request came to the daemon after its deadline"});
   }
-  level_ = limits_.least_level(request.level);
-  if (request.level < level_) return reply(number, request.id, too_old(request.level, level_));
+  if (request.format != kFormat) {
+    reply(number, request.id, Error{Errc::kRefused, "that host runs another release of kinfs: upgrade the older one"});
+    return hang_up(number);  // so a mount tries the next host
+  }
   on_request_(number, request.id, std::get<Request>(std::move(request.body)), ttl_ms);
 }
 
@@ -157,7 +159,7 @@ void RemoteClients::hang_up(std::uint64_t connection) {
 }
 
 RemoteClients::Waiting RemoteClients::answer_of(std::uint64_t id, Answer answer) const {
-  ClientFrame frame{id, 0, hlc_ ? hlc_() : Hlc{}, std::move(answer), level_};
+  ClientFrame frame{id, 0, hlc_ ? hlc_() : Hlc{}, std::move(answer)};
   auto encoded = encode(frame);
   if (encoded.header.size() > kMaxHeaderBytes) {
     frame.body = Answer{Error{Errc::kTooLarge, fmt::format("the answer has {} bytes; at most {} can be sent",

@@ -127,7 +127,6 @@ class RemoteClients {
   std::function<Hlc()> hlc_;
   const UnixServerLimits limits_;
   Write write_;
-  FormatLevel level_ = {};  // the cluster's, at the last request
   UnixServerCounters counters_;
   std::function<bool()> crowded_;
   std::size_t all_waiting_ = 0;  // bytes of answers

@@ -178,7 +178,7 @@ Promise<Answer> SocketClient::Impl::call(Request request) {
   call->began_ms = now_ms;
   call->deadline_ms = now_ms + options_.timeout_ms;
   call->promise = promise;
-  auto encoded = encode(ClientFrame{call->id, options_.timeout_ms, clock_.last(), std::move(request), kLatestLevel});
+  auto encoded = encode(ClientFrame{call->id, options_.timeout_ms, clock_.last(), std::move(request)});
   if (encoded.header.size() > kMaxHeaderBytes) {
     promise.set(Error{Errc::kTooLarge, fmt::format("a request of {} bytes; at most {} can be sent at once",
                                                    encoded.header.size(), kMaxHeaderBytes)});
@@ -377,11 +377,6 @@ Task<Answer> SocketClient::ask(Request request) {
   co_return co_await promise;
 }
 
-Task<Result<Changes>> SocketClient::changes(std::uint64_t after, bool wants_lease) {
-  if (!impl_->tells_changes_) co_return Changes{};
-  co_return co_await RequestClient::changes(after, wants_lease);
-}
-
 Task<Result<void>> SocketClient::change_member(ChangeMemberRequest change) {
   Request request = std::move(change);
   auto answer = part_of<Admitted>(co_await ask(std::move(request)));
@@ -410,7 +405,6 @@ Result<void> SocketClient::watch(int fd, std::function<bool()> readable) {
 void SocketClient::unwatch() { impl_->unwatch(); }
 
 std::int64_t SocketClient::wall_ms() { return EventLoop::wall_ms(); }
-FormatLevel SocketClient::format_level() const { return impl_->level_; }
 
 bool SocketClient::roams() const { return impl_->roams_; }
 

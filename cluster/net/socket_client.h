@@ -52,7 +52,6 @@ class SocketClient : public RequestClient {
   /// Ends all open calls with kCancelled. The caller must not hold the strand.
   ~SocketClient() override;
 
-  Task<Result<Changes>> changes(std::uint64_t after, bool wants_lease) override;
   /// Sends an AdminRequest to the own daemon.
   Task<Result<std::string>> admin(std::string command, std::vector<std::string> arguments);
   /// Goes to the own daemon alone.
@@ -75,7 +74,6 @@ class SocketClient : public RequestClient {
   NodeId host_id() const override;
   std::uint64_t detours() const override;
   std::uint64_t connections() const override;
-  FormatLevel format_level() const override;
 
   /// Requests sent to a daemon since start, by kind.
   struct Counters {

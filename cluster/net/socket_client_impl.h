@@ -42,10 +42,8 @@ struct SocketClient::Impl {
   SocketClientOptions options_;
   std::mutex& strand_;
   HlcClock& clock_;
-  FormatLevel level_ = {};
   std::atomic<NodeId> host_id_{};
   std::atomic<bool> roams_{false};  // the own host, as its daemon said last
-  std::atomic<bool> tells_changes_{false};  // else the daemon may be of a release that does not know the question
   std::atomic<std::uint64_t> detours_{0}, connections_{0};
   struct {
     std::atomic<std::uint64_t> gets{0}, scans{0}, puts{0}, put_rows{0}, blocks_put{0}, blocks_got{0};

@@ -53,7 +53,7 @@ Error unavailable(const std::string& path, int error) {
 }
 
 Encoded introduction_request(std::uint64_t id) {
-  return encode(ClientFrame{id, kIntroduceTtlMs, {}, Request{AdminRequest{kIntroductionCommand, {}}}, kLatestLevel});
+  return encode(ClientFrame{id, kIntroduceTtlMs, {}, Request{AdminRequest{kIntroductionCommand, {}}}});
 }
 
 }  // namespace
@@ -229,13 +229,12 @@ void SocketClient::Impl::introduce() {
 /// Whether that daemon is ready.
 bool SocketClient::Impl::introduced(const Answer& answer) {
   const auto* told = std::get_if<AdminAnswer>(&answer);
-  if (told == nullptr) return true;  // a daemon that is older than this client
+  if (told == nullptr) return true;  // it refuses; the calls learn why
   auto known = decode_introduction(told->body);
   if (!known) return true;
   const bool ready = known->ready;
   roams_ = known->roams;
   host_id_ = known->self;
-  tells_changes_ = known->roams || known->grants_leases;
   elsewhere_->know(std::move(*known));
   return ready;
 }
@@ -277,7 +276,6 @@ void SocketClient::Impl::complete(std::vector<Received<ClientFrame>> frames) {
     auto& answer = std::get<Answer>(frame.body);
     // One that is far ahead of our clock is not taken over; the daemon that sent it reports it.
     clock_.observe(frame.hlc, wall_ms);
-    level_ = std::max(level_, frame.level);
     auto* call = calls_.find(frame.id);
     if (call != nullptr && ask_again(*call, answer)) continue;
     auto* error = std::get_if<Error>(&answer);

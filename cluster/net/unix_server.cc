@@ -102,7 +102,6 @@ struct UnixServer::Impl {
   std::function<Hlc()> hlc;
   UnixServerLimits limits;
   UnixServerCounters counters;
-  FormatLevel level = {};  // the cluster's, at the last request
   int listen_fd = -1;
   struct stat identity {};
   std::int64_t accept_again_ms = 0;
@@ -285,8 +284,10 @@ struct UnixServer::Impl {
       ++counters.dropped_late;
       return reply(c.id, request.id, Error{Errc::kTimeout, "the request came to the daemon after its deadline"});
     }
-    level = limits.least_level(request.level);
-    if (request.level < level) return reply(c.id, request.id, too_old(request.level, level));
+    if (request.format != kFormat) {
+      const auto* words = "kinfsd is of another release than this program; start this program again";
+      return reply(c.id, request.id, Error{Errc::kRefused, words});
+    }
     on_request(c.id, request.id, std::get<Request>(std::move(request.body)), ttl_ms);
   }
 
@@ -298,7 +299,7 @@ struct UnixServer::Impl {
     c->bytes_under_way -= request->second;
     c->under_way.erase(request);
 
-    ClientFrame frame{id, 0, hlc ? hlc() : Hlc{}, std::move(answer), level};
+    ClientFrame frame{id, 0, hlc ? hlc() : Hlc{}, std::move(answer)};
     auto encoded = encode(frame);
     if (encoded.header.size() > kMaxHeaderBytes) {
       frame.body = Answer{Error{Errc::kTooLarge, fmt::format("the answer has {} bytes; at most {} can be sent",

@@ -35,8 +35,6 @@ struct UnixServerLimits {
   // How long a client may leave its answers unread: in general, and while others need the room.
   std::int64_t unread_ms = 15'000;
   std::int64_t unread_crowded_ms = 1000;
-  /// Node::meet_client. The server refuses a client that does not read the level which this returns.
-  std::function<FormatLevel(FormatLevel reads)> least_level = [](FormatLevel) { return FormatLevel{}; };
 };
 
 struct UnixServerCounters {

@@ -51,9 +51,7 @@ class ClientDecoder : public FieldDecoder {
       case wire::Request::kHoldTrees:
         return hold_trees(*in.mutable_hold_trees());
       case wire::Request::kChanges:
-        return ChangesRequest{
-            ClientId{in.changes().client()}, in.changes().after(),
-            in.changes().has_wants_lease() ? std::optional(in.changes().wants_lease()) : std::nullopt};
+        return ChangesRequest{ClientId{in.changes().client()}, in.changes().after(), in.changes().wants_lease()};
       case wire::Request::kLock:
         return lock_call(*in.mutable_lock());
       case wire::Request::KIND_NOT_SET:

@@ -90,18 +90,18 @@ Result<Received<Message>> receive_message(ByteView bytes, SharedBytes payload) {
   auto& m = out.value;
   m.from = decoder.node(in.from());
   m.to = decoder.node(in.to());
+  m.ttl_ms = out.hop.ttl_ms;
+  m.format = in.format();
+  if (m.format != kFormat) return out;
   m.id = in.id();
   m.layout = {in.layout_number(), in.layout_hash()};
-  m.ttl_ms = out.hop.ttl_ms;
   m.is_compressed = *header != *outer || in.payload_is_compressed();  // a rate limit encodes it again for its size
   m.hlc = {in.hlc()};
   m.body = decoder.body(in);
-  m.level = FormatLevel{in.format_level()};
   m.lacks_rows = in.lacks_rows();
-  m.reads = {FormatLevel{in.daemon_reads()}, FormatLevel{in.all_read()}};
   m.lane_word = in.lane_word();
   if (in.has_guards()) m.guards = decoder.guards(*in.mutable_guards());
-  if (in.has_ban_sum()) m.ban_sum = in.ban_sum();
+  m.ban_sum = in.ban_sum();
   auto bans = decode_bans(in.bans());
   if (!bans) return pass(std::move(bans));
   m.bans = std::move(*bans);
@@ -122,7 +122,12 @@ Result<Received<ClientFrame>> receive_client_frame(ByteView bytes, SharedBytes p
   frame.id = in.id();
   frame.ttl_ms = in.ttl_ms();
   frame.hlc = {in.hlc()};
-  frame.level = FormatLevel{in.format_level()};
+  frame.format = in.format();
+  if (frame.format != kFormat && in.body_case() != wire::ClientHeader::BODY_NOT_SET) {
+    const auto words = fmt::format("kinfsd is of another release than this program; {}", kFinishUpgrade);
+    if (in.has_answer()) frame.body = Answer{Error{Errc::kFormat, words}};
+    return out;
+  }
   switch (in.body_case()) {
     case wire::ClientHeader::kRequest:
       frame.body = decoder.request(*in.mutable_request());

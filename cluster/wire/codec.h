@@ -8,7 +8,7 @@
 
 namespace kinfs::cluster {
 
-/// Is in every header. A message of another version is refused with kFormat.
+/// Marks a header of kinfs. All releases have this one, so that they can tell each other their format (kFormat).
 inline constexpr std::uint32_t kProtocolVersion = 2;
 /// Enough for a row that eight sides of a cut have each filled up to its limit.
 inline constexpr std::size_t kMaxHeaderBytes = 8 * kMaxRowBytes;
@@ -24,7 +24,8 @@ struct Encoded {
 
 Encoded encode(const Message& message);
 Encoded encode(const ClientFrame& frame);
-// These fail with kCorrupt for anything malformed, and with kFormat for another version.
+// These fail with kCorrupt for anything malformed, and with kFormat for another version. A message of another format
+// is no failure: see Message::format.
 Result<Message> decode_message(ByteView header, SharedBytes payload);
 Result<ClientFrame> decode_client_frame(ByteView header, SharedBytes payload);
 

@@ -257,7 +257,7 @@ struct BodyWriter {
   void operator()(wire::Request* out, const ChangesRequest& in) {
     out->mutable_changes()->set_client(static_cast<std::uint64_t>(in.client));
     out->mutable_changes()->set_after(in.after);
-    if (in.wants_lease) out->mutable_changes()->set_wants_lease(*in.wants_lease);
+    out->mutable_changes()->set_wants_lease(in.wants_lease);
   }
 
   // --- answers ---
@@ -344,11 +344,10 @@ struct BodyWriter {
     p->set_grants_leases(in.grants_leases);
     p->set_lacks(in.lacks);
     p->set_wall_ms(in.wall_ms);
-    if (in.owes_you) p->set_owes_you(*in.owes_you);
+    p->set_owes_you(in.owes_you);
     p->set_is_short_of_room(in.is_short_of_room);
     p->set_given_percent(in.given_percent);
     p->set_needs_stamp(in.needs_stamp);
-    if (in.rule != kCommonRule) p->set_rule(static_cast<std::uint32_t>(in.rule));
   }
   void operator()(wire::NodeHeader* out, const Gossip& in) {
     for (const auto& member : in.members) put(out->mutable_gossip()->add_members(), member);
@@ -360,7 +359,6 @@ struct BodyWriter {
     }
     out->mutable_gossip()->set_volumes(encode_volumes(in.volumes));
     out->mutable_gossip()->set_limit(in.limit.value);
-    out->mutable_gossip()->set_level_words(encode_level_words(in.level_words));
     out->mutable_gossip()->set_covers_all_floors(in.covers_all_floors);
     out->mutable_gossip()->set_dates_sum(in.dates_sum);
     out->mutable_gossip()->set_dates(encode_dot_dates(in.dates));
@@ -369,7 +367,6 @@ struct BodyWriter {
     put_partition(out->mutable_read_row(), in.key);
     out->mutable_read_row()->set_sort_key(in.key.sort_key);
     if (in.known) out->mutable_read_row()->set_known(Bytes(bytes_view(*in.known)));
-    out->mutable_read_row()->set_knows_lacks(in.knows_lacks);
     out->mutable_read_row()->set_to_restore(in.to_restore);
   }
   void operator()(wire::NodeHeader* out, const ReadRowReply& in) {
@@ -385,7 +382,6 @@ struct BodyWriter {
     page->set_from(in.from);
     put(page->mutable_limit(), in.limit);
     if (in.known) page->set_known(Bytes(bytes_view(*in.known)));
-    page->set_knows_lacks(in.knows_lacks);
   }
   void operator()(wire::NodeHeader* out, const ReadPageReply& in) {
     auto* page = out->mutable_read_page_reply();
@@ -643,12 +639,12 @@ Encoded encode(const Message& message) {
     header.set_layout_hash(message.layout.hash);
     header.set_hlc(message.hlc.value);
     header.set_ttl_ms(message.ttl_ms);
-    header.set_format_level(number_of(message.level));
+    header.set_format(message.format);
     header.set_lacks_rows(message.lacks_rows);
-    header.set_daemon_reads(number_of(message.reads.daemon));
-    header.set_all_read(number_of(message.reads.all));
+    header.set_format_of_daemon(message.format);
+    header.set_format_of_mounts(message.format);
     if (!message.lane_word.empty()) header.set_lane_word(message.lane_word);
-    if (message.ban_sum) header.set_ban_sum(*message.ban_sum);
+    header.set_ban_sum(message.ban_sum);
     if (!message.bans.empty()) header.set_bans(encode_bans(message.bans));
     if (!message.guards.empty()) put_guards(header.mutable_guards(), message.guards);
     std::visit([&](const auto& body) { writer(&header, body); }, message.body);
@@ -671,7 +667,7 @@ Encoded encode(const ClientFrame& frame) {
     header.set_id(frame.id);
     header.set_hlc(frame.hlc.value);
     header.set_ttl_ms(frame.ttl_ms);
-    header.set_format_level(number_of(frame.level));
+    header.set_format(frame.format);
     if (const auto* request = std::get_if<Request>(&frame.body)) {
       std::visit([&](const auto& r) { writer(header.mutable_request(), r); }, *request);
     } else {

@@ -143,7 +143,6 @@ class NodeDecoder : public ClientDecoder {
   ReadRow read_row(wire::ReadRow& in) {
     return {{VolumeId{in.volume()}, key(in.mutable_partition_key()), key(in.mutable_sort_key())},
             known(in.known()),
-            in.knows_lacks(),
             in.to_restore()};
   }
 
@@ -153,9 +152,8 @@ class NodeDecoder : public ClientDecoder {
   }
 
   ReadPage read_page(wire::ReadPage& in) {
-    return {VolumeId{in.volume()},  key(in.mutable_partition_key()),
-            key(in.mutable_from()), limit(in.limit()),
-            known(in.known()),      in.knows_lacks()};
+    return {VolumeId{in.volume()}, key(in.mutable_partition_key()), key(in.mutable_from()), limit(in.limit()),
+            known(in.known())};
   }
 
   ReadRowReply read_row_reply(const wire::ReadRowReply& in) {
@@ -172,9 +170,8 @@ class NodeDecoder : public ClientDecoder {
             in.reaches_size(), kMaxReached);
     Pong out{in.full(), {}, in.owes(), in.lacks(), in.wall_ms()};
     for (const auto node : in.reaches()) out.reaches.push_back(NodeId{node});
-    out.rule = std::clamp(PlacementRule{in.rule()}, kCommonRule, kLatestRule);
     out.grants_leases = in.grants_leases();
-    if (in.has_owes_you()) out.owes_you = in.owes_you();
+    out.owes_you = in.owes_you();
     out.is_short_of_room = in.is_short_of_room();
     out.given_percent = std::min(in.given_percent(), 100u);
     out.needs_stamp = in.needs_stamp();
@@ -363,15 +360,8 @@ class NodeDecoder : public ClientDecoder {
   }
 
   Gossip gossip(wire::Gossip& in) {
-    return {members(*in.mutable_members()),
-            in.reply(),
-            layouts(in.layouts()),
-            horizons(in),
-            taken(decode_volumes(in.volumes())),
-            Hlc{in.limit()},
-            decode_level_words(in.level_words()),
-            in.covers_all_floors(),
-            in.dates_sum(),
+    return {members(*in.mutable_members()),      in.reply(),      layouts(in.layouts()),  horizons(in),
+            taken(decode_volumes(in.volumes())), Hlc{in.limit()}, in.covers_all_floors(), in.dates_sum(),
             taken(decode_dot_dates(in.dates()))};
   }
 

@@ -1,5 +1,5 @@
 // A record tells the cluster of the backups that one host makes to one repository. `kinfs backup` puts it as a row of
-// volume home, so it reaches each host as the names of files do. It has no password. From FormatLevel::kCopies on.
+// volume home, so it reaches each host as the names of files do. It has no password.
 //
 // Pure functions.
 #pragma once

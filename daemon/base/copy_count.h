@@ -67,7 +67,7 @@ struct CopyTally {
 };
 
 struct CountedHost {
-  enum class State : std::uint8_t { kCounted, kAway, kOlder };
+  enum class State : std::uint8_t { kCounted, kAway };
   std::string name;
   State state = State::kCounted;
   bool roams = false;

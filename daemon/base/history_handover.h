@@ -45,8 +45,8 @@ struct HandoverReport {
   static auto fields(auto& v) { return std::tie(v.rest, v.offered, v.total, v.heirs, v.left_behind, v.unsent_blocks); }
 };
 
-/// Only for admins. For a host that gives up its disk, it also means CountRequest::Intent::kGiveUp. Fails with
-/// kUnsupported below FormatLevel::kCopies, and as the store does if the history cannot be read.
+/// Only for admins. For a host that gives up its disk, it also means CountRequest::Intent::kGiveUp. Fails
+/// as the store does if the history cannot be read.
 struct HandoverCall : PackedCall<HandoverRequest, HandoverReport> {
   static constexpr const char* kName = "hand-history-over";
 };

@@ -31,7 +31,7 @@ struct PackedCall {
   template <class T>
   static Result<T> decode(ByteView bytes) {
     auto record = fs::unpack<T>(bytes);
-    if (!record) return fail(Errc::kInvalid, "a call of kinfsd is malformed; if kinfs was upgraded, restart kinfsd");
+    if (!record) return fail(Errc::kInvalid, "a call of kinfsd is malformed");
     return record;
   }
 };

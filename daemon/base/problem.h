@@ -56,7 +56,7 @@ struct Problem {
     kFilesOutside,
     kGonePin,
     kTrackedLocalFile,
-    kOther,  // the daemon is of another release, and has named no kind that this one knows; it stays last
+    kOther,  // stands for an unknown name; it stays last
   };
 
   Kind kind = Kind::kOther;

@@ -1,8 +1,8 @@
 // The state of one host, as one value. Host::status() gathers it from the node and the services, and a command adds
 // what only it can see. Text, JSON, metrics and the page are views of it.
 //
-// The fields have the names and meanings that kinfs(1) gives for `status --json`. A field that an older daemon does not
-// send keeps its default. A new field needs one line in status_json.cc.
+// The fields have the names and meanings that kinfs(1) gives for `status --json`. A new field needs one line in
+// status_json.cc.
 //
 // Threading: none.
 #pragma once
@@ -13,6 +13,7 @@
 #include <vector>
 
 #include "daemon/base/problem.h"
+#include "storage/model/format.h"
 
 namespace kinfs::daemon {
 
@@ -84,7 +85,6 @@ struct Status {
     };
     std::vector<Kept> kept;
     Names waits_for;
-    std::optional<std::string> older_host;
   };
   struct History {
     std::int64_t days = 0;
@@ -99,7 +99,7 @@ struct Status {
     struct Behind {
       std::string host, reason;
     };
-    std::uint32_t level = 0, latest = 0;
+    std::uint32_t level = kFormat, latest = kFormat;
     std::vector<Behind> behind;
   };
   struct Node {
@@ -164,7 +164,6 @@ struct Status {
     bool counting = false, at_least = false;
     std::uint64_t lost = 0, unreachable = 0, lacked_here = 0;
     std::vector<std::string> unreachable_files;
-    Names not_counted;
     Local local;
   };
   struct Database {
@@ -244,13 +243,13 @@ struct Status {
   Database database;
   Removals removals;
   Clocks clocks;
+  Format format;
 
-  // These are nullopt if the host lacks the service, or its release lacks the feature.
+  // These are nullopt if the host lacks the service.
   std::optional<Copies> copies;
   std::optional<std::vector<std::string>> lost_files;
   std::optional<History> history;
   std::optional<std::vector<Fork>> forks;
-  std::optional<Format> format;
   std::optional<std::vector<Stolen>> stolen;
   std::optional<Line> line;
   std::optional<std::vector<Pattern>> patterns;

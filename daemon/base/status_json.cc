@@ -60,7 +60,12 @@ class JsonFields {
     if (out_ == nullptr || value) (*this)(name, value);
   }
 
-  /// An enum goes by its name. Its `last` value also stands for the names of later releases.
+  /// For a released field that has only one value today.
+  void constant(const char* name, Json value) {
+    if (out_ != nullptr) (*out_)[name] = std::move(value);
+  }
+
+  /// An enum goes by its name. Its `last` value also stands for unknown names.
   template <class E>
   void named(const char* name, E& value, E last) {
     std::string word(name_of(value));
@@ -175,7 +180,7 @@ void list_fields(JsonFields& f, Status::Space::Kept& v) {
 void list_fields(JsonFields& f, Status::Space& v) {
   f("kept", v.kept);
   f("waits_for", v.waits_for);
-  f("older_host", v.older_host);
+  f.constant("older_host", nullptr);
 }
 
 void list_fields(JsonFields& f, Status::History& v) {
@@ -306,7 +311,7 @@ void list_fields(JsonFields& f, Status::Copies& v) {
   f("unreachable", v.unreachable);
   f("lacked_here", v.lacked_here);
   f("unreachable_files", v.unreachable_files);
-  f("not_counted", v.not_counted);
+  f.constant("not_counted", nlohmann::ordered_json::array());
   f("local", v.local);
 }
 
@@ -377,7 +382,7 @@ void list_fields(JsonFields& f, Status& v) {
   f("space", v.space);
   f.if_set("history", v.history);
   f.if_set("forks", v.forks);
-  f.if_set("format", v.format);
+  f("format", v.format);
   f("node", v.node);
   f("cluster", v.cluster);
   f("ring", v.ring);
@@ -412,9 +417,7 @@ void list_fields(JsonFields& f, Status& v) {
 }
 
 auto unreadable_status(const std::exception& error) {
-  return fail(
-      Errc::kInternal,
-      fmt::format("the daemon's answer cannot be read ({}); if kinfs was upgraded, restart kinfsd", error.what()));
+  return fail(Errc::kInternal, fmt::format("the daemon's answer cannot be read ({})", error.what()));
 }
 
 }  // namespace
@@ -436,11 +439,6 @@ Result<Status> status_from(const nlohmann::ordered_json& json) {
     // A host may have joined under the name of a lost one. Only other hosts have hints.
     for (std::size_t i = 0; i < out.hosts.size(); ++i)
       out.hosts[i].is_self = out.hosts[i].name == out.node.name && !json.at("hosts").at(i).contains("hints");
-    // An older daemon has only words for its problems, or only the verdict.
-    if (out.is_safe()) {
-      for (const auto& words : json.value("attention", std::vector<std::string>()))
-        out.problems.push_back({.words = words});
-    }
     if (!json.at("safe").get<bool>() && out.is_safe()) out.problems.push_back({.words = "kinfsd names no reason"});
     return out;
   } catch (const nlohmann::ordered_json::exception& error) {

@@ -14,7 +14,7 @@ nlohmann::ordered_json json_of(Status status);
 nlohmann::ordered_json json_of(Status::Ring ring);
 nlohmann::ordered_json json_of(Status::Scrub scrub);
 
-/// Reads the status of a daemon of any release, and passes over unknown fields. The result is safe only if that daemon
+/// Reads the status of a daemon, and passes over unknown fields. The result is safe only if that daemon
 /// has said so. Fails with kInternal if a field has the wrong type, or the verdict is missing.
 Result<Status> status_from(const nlohmann::ordered_json& json);
 Result<Status::Scrub> scrub_from(const nlohmann::ordered_json& json);

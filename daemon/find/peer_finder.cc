@@ -81,7 +81,7 @@ void PeerFinder::tick() {
   save();
   if (is_paused_()) return;
   announce();
-  if (host_.node().format_level() >= FormatLevel::kWriters) exchange();  // older daemons lack the command
+  exchange();
 }
 
 // --- What this host sees ---

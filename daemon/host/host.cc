@@ -151,8 +151,7 @@ void Host::dispatch(Caller caller, cluster::Request request, std::uint32_t ttl_m
   if (const auto* command = command_of(request))
     return command->handler({.arguments = std::move(asked->arguments), .caller = caller, .connection = connection},
                             reply);
-  reply(Error{Errc::kUnsupported,
-              fmt::format("this kinfsd knows no command {:?}; is it older than kinfs?", asked->command)});
+  reply(Error{Errc::kUnsupported, fmt::format("this kinfsd knows no command {:?}", asked->command)});
 }
 
 void Host::answer(std::uint64_t number, cluster::Answer answer) {

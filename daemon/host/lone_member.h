@@ -12,7 +12,6 @@ inline cluster::NodeConfig lone_member(std::uint32_t reclaim_after_ms) {
   core.cluster_id = Bytes(bytes_view(md5("kinfs local folders")));
   core.members.push_back({core.self, "local", "", Bytes(32, '\0')});
   core.quorum = {1, 1, 1};
-  core.reads = kLatestLevel;
   core.reclaim_after_ms = reclaim_after_ms;
   core.rest_after_ms = 2'000;
   return core;

@@ -56,8 +56,7 @@ class PeerCalls : public Service {
   bool is_closed_ = false;
 };
 
-/// PeerCalls::call() for a coroutine. Fails with kUnavailable if no answer comes in time, and with kUnsupported if the
-/// host does not know the endpoint. These errors name the host.
+/// PeerCalls::call() for a coroutine. Fails with kUnavailable if no answer comes in time. That error names the host.
 template <Endpoint E>
 Task<Result<typename E::Response>> ask_peer(PeerCalls& calls, const cluster::Node& node, NodeId host,
                                             typename E::Request request, std::uint32_t timeout_ms) {
@@ -65,8 +64,6 @@ Task<Result<typename E::Response>> ask_peer(PeerCalls& calls, const cluster::Nod
   calls.call<E>(host, request, timeout_ms, [ended](auto result) { ended.set(std::move(result)); });
   auto result = co_await ended;
   if (!result) co_return fail(Errc::kUnavailable, node.name_of(host) + " does not answer");
-  if (!*result && result->error().code == Errc::kUnsupported)
-    co_return fail(Errc::kUnsupported, node.name_of(host) + " runs an older release; upgrade it");
   co_return std::move(*result);
 }
 

@@ -116,7 +116,7 @@ Result<std::size_t> Invitations::withdraw(const std::string& id, std::uint64_t n
   for (auto& e : entries_) {
     if (!admits(e, now_s) || (id != "all" && id != id_of_key(e.public_key))) continue;
     e.is_withdrawn = true;
-    e.expires_s = now_s - 1;  // an older release reads only this
+    e.expires_s = now_s - 1;
     ++count;
   }
   if (count == 0 && id != "all") {

@@ -52,21 +52,18 @@ Result<Member> as_guest(const Member& asks) {
 }
 
 Result<std::unique_ptr<Reception>> Reception::open(const Config& config, Member own, cluster::ZmqTransport& transport,
-                                                   Ask ask, std::function<Hlc()> hlc,
-                                                   std::function<FormatLevel(FormatLevel)> least_level) {
+                                                   Ask ask, std::function<Hlc()> hlc) {
   auto invitations = Invitations::open(config.data_dir + "/invitations.json");
   if (!invitations) return pass(std::move(invitations));
   std::unique_ptr<Reception> out(
       new Reception(config, std::move(own), transport, std::move(ask), std::move(*invitations)));
   transport.set_guests(out->invitations_.keys());
-  auto limits = guest_limits();
-  limits.least_level = std::move(least_level);
   transport.serve(
       Visitor::kGuest,
       [r = out.get()](auto connection, auto id, auto request, auto ttl_ms) {
         r->on_request(connection, id, std::move(request), ttl_ms);
       },
-      std::move(hlc), limits);
+      std::move(hlc), guest_limits());
   return out;
 }
 

@@ -35,8 +35,7 @@ class Reception {
 
   /// Only for clusters whose hosts join by invitation. `own` is this host as others see it.
   static Result<std::unique_ptr<Reception>> open(const Config& config, Member own, cluster::ZmqTransport& transport,
-                                                 Ask ask, std::function<Hlc()> hlc,
-                                                 std::function<FormatLevel(FormatLevel)> least_level);
+                                                 Ask ask, std::function<Hlc()> hlc);
   Result<Invited> invite(std::uint64_t seconds);
   /// Dials the guest of the invitation with that id at a numeric address, while the invitation is open and this daemon
   /// runs. Fails with kInvalid for any other address.

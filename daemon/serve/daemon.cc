@@ -30,7 +30,6 @@
 #include "daemon/host/copies/service.h"
 #include "daemon/host/host.h"
 #include "daemon/host/status/backups.h"
-#include "daemon/host/status/levels.h"
 #include "daemon/host/tree/choice_keeper.h"
 #include "daemon/host/tree/conflict_care.h"
 #include "daemon/host/tree/local_holders.h"
@@ -147,7 +146,6 @@ struct Daemon::Impl {
     std::uint64_t id;
   };
   std::map<NodeId, bool> was_up;
-  std::string said_of_level;  // in the log
   std::optional<std::int64_t> stopping_since;
   std::optional<Error> fatal;
   Rebuilt rebuilt = Rebuilt::kNothing;  // at the start
@@ -293,12 +291,11 @@ Result<void> Daemon::Impl::end_founding() {
 Result<void> Daemon::Impl::serve(const cluster::KeyPair& keys) {
   const auto hlc = [this] { return node->hlc(); };
   const auto by = [this](Caller way) { return std::bind_front(&Impl::on_request, this, way); };
-  cluster::UnixServerLimits limits;
-  limits.least_level = [this](FormatLevel reads) { return node->meet_client(reads, machine_time()); };
+  const cluster::UnixServerLimits limits;
   if (config.by_invitation) {
     auto own = node->members();
     std::erase_if(own, [&](const Member& m) { return m.node != self; });
-    auto opened = Reception::open(config, own.front(), *transport, by(Caller::kGuest), hlc, limits.least_level);
+    auto opened = Reception::open(config, own.front(), *transport, by(Caller::kGuest), hlc);
     if (!opened) return pass(std::move(opened));
     reception = std::move(*opened);
   }
@@ -359,7 +356,6 @@ cluster::NodeConfig Daemon::Impl::node_config(std::vector<Member> members, Bytes
   }
   const bool founds = ::access(founding_file(config).c_str(), F_OK) == 0;
   if (config.by_invitation && !config.members.empty() && !founds) core.layout_number = 0;
-  core.reads = kLatestLevel;
   core.quorum = config.quorum;
   core.reclaim_after_ms = config.reclaim_after_s * 1000;
   if (config.room_mib) core.room_bytes = *config.room_mib << 20;
@@ -565,7 +561,6 @@ void Daemon::Impl::look_at_peers() {
     entry->second = up;
     changed = true;
   }
-  if (auto words = level_in_words(*node); words != std::exchange(said_of_level, words)) spdlog::info("{}", words);
   if (reception) reception->tick();
   host_log->look(EventLoop::mono_ms());
   if (changed && !stopping_since) notify_status(state_in_words());

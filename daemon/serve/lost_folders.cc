@@ -240,7 +240,7 @@ class LostFolders {
   void add(Row& row, Bytes value, const fs::Step& step) {
     Version version{{}, {ClientId{writer_}, 1, ++writes_}, clock_, now_ns_, kind_.host};
     version.value = std::move(value);
-    fs::FactWriter().write(step, meta_ ? meta_->level : FormatLevel::kLineages, &version);
+    fs::FactWriter().write(step, &version);
     add_version(row, std::move(version), {NodeId{writer_}, writes_});
   }
 

@@ -145,7 +145,6 @@ struct FileContent::Impl {
   static Task<std::uint64_t> stored_before(Self self, std::uint64_t block);
 
   // Sending
-  Checksum checksum(const Digest256& hash, ByteView block) const;
   static Task<Unit> send(Self self, BlockName name, Sending block);
   static Task<Unit> put_one(Self self, NewBlock block, bool sync);
   void confirm(const NewBlock& block, bool is_synced);

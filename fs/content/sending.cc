@@ -21,10 +21,6 @@ Bytes FileContent::Impl::encode_node(const Node& node) {
   return out;
 }
 
-Checksum FileContent::Impl::checksum(const Digest256& hash, ByteView block) const {
-  return client.format_level() >= FormatLevel::kCopies ? PageSums::of(block).checksum(hash) : checksum_of(hash, block);
-}
-
 std::size_t FileContent::Impl::count(Sending::State state) const {
   return static_cast<std::size_t>(
       std::ranges::count_if(sending, [state](const auto& s) { return s.second.state == state; }));
@@ -97,7 +93,7 @@ Task<Result<Unit>> FileContent::Impl::send_buffer(Self self, std::uint64_t block
   trim_zeros(bytes);
   if (bytes.size() < bytes.capacity() / 2) bytes.shrink_to_fit();  // the cache counts the size, not the capacity
   const Digest256 hash = bytes.empty() ? kHole : sha256(bytes);
-  const auto checksum = self->checksum(hash, bytes);
+  const auto checksum = PageSums::of(bytes).checksum(hash);
   const auto& old = self->height == 0 ? self->root : self->nodes.at(parent).children[block % kFanOut];
   const BlockName replaced{span_of(0, block), old};
   const auto base = self->in_memory(replaced);
@@ -164,7 +160,7 @@ Task<Result<Unit>> FileContent::Impl::send_nodes(Self self) {
         above.dirty = above.dirty || above.children[index % kFanOut] != hash;
         above.children[index % kFanOut] = hash;
       }
-      const Sending made{bytes, BlockUse::kKept, patch, self->checksum(hash, *bytes)};
+      const Sending made{bytes, BlockUse::kKept, patch, PageSums::of(*bytes).checksum(hash)};
       if (hash != kHole) co_await send(self, BlockName{span_of(level, index), hash}, made);
     }
   }
@@ -278,7 +274,7 @@ Task<Result<Unit>> FileContent::Impl::seal_tree(Self self, Entry* entry, SyncedB
   bool syncs_below = wanted >= SyncedBlocks::kAll;
   co_await send_waiting(self);
   const bool is_rest_synced = self->sending.empty() && self->unsynced.empty() && !self->unsynced_below;
-  const bool has_commits = wanted == SyncedBlocks::kWithRow && self->client.format_level() >= FormatLevel::kWriters;
+  const bool has_commits = wanted == SyncedBlocks::kWithRow;
   auto sent = co_await send_changes(self, has_commits && is_rest_synced);
   if (!sent) co_return sent;
   co_await self->slots.drained();
@@ -344,8 +340,7 @@ Task<Result<Unit>> FileContent::Impl::seal(Self self, Entry* entry, SyncedBlocks
   if (self->count(Sending::kForRow) == 0) self->stored_root = entry->root;
   entry->size = self->size;
   const auto blocks = blocks_in(self->size);
-  const bool tells_holes = !is_inline && self->client.format_level() >= FormatLevel::kComplete;
-  entry->holes = tells_holes ? blocks - std::min(blocks, self->stored) : 0;
+  entry->holes = is_inline ? 0 : blocks - std::min(blocks, self->stored);
   self->dirty = false;
   co_return Unit{};
 }

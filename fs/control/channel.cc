@@ -6,9 +6,9 @@
 #include <cerrno>
 #include <cstring>
 
-#include "fs/control/older_calls.h"
 #include "fs/control/write_proof.h"
 #include "fs/past/control.h"
+#include "storage/model/format.h"
 
 namespace kinfs::fs {
 namespace {
@@ -17,7 +17,7 @@ constexpr std::size_t kPieceBytes = 16'000;  // the number of an ioctl has 14 bi
 constexpr std::size_t kHeadBytes = 9;
 constexpr std::size_t kLoadBytes = kPieceBytes - kHeadBytes;
 constexpr std::size_t kMostBytesOfUser = 2 * kMostTextBytes;
-constexpr unsigned kControlCommand = _IOC(_IOC_READ | _IOC_WRITE, 'k', 0xC7, kPieceBytes);
+constexpr unsigned kControlCommand = _IOC(_IOC_READ | _IOC_WRITE, 'k', 0xD0 + kFormat, kPieceBytes);
 constexpr char kMorePieces = '+', kLastPiece = '.', kAskForPiece = '?';
 
 Bytes first_piece(ByteView message) {
@@ -30,7 +30,11 @@ Bytes first_piece(ByteView message) {
 ByteView load_of(ByteView piece) { return piece.substr(kHeadBytes, read_be64(piece, 1)); }
 
 Result<Bytes> send_piece(int directory, Bytes piece) {
-  return send_ioctl(directory, kControlCommand, std::move(piece));
+  piece.resize(kPieceBytes);
+  if (::ioctl(directory, kControlCommand, piece.data()) == 0) return piece;
+  if (errno != ENOTTY && errno != ENOSYS) return fail(Errc::kRefused, std::strerror(errno));
+  const std::string words = "this folder is in no mount of kinfs, or in one of another release; in that case, ";
+  return fail(Errc::kRefused, words + kFinishUpgrade);
 }
 
 constexpr std::pair<Errc, settle::Answer::Failure> kFailures[] = {{Errc::kUnavailable, settle::Answer::UNAVAILABLE},
@@ -78,25 +82,11 @@ bool changes_anything(const settle::Request& request) {
          (request.has_restore() && (!request.restore().only_plans() || request.restore().plan() != 0));
 }
 
-Result<Bytes> send_ioctl(int directory, unsigned command, Bytes bytes) {
-  bytes.resize(_IOC_SIZE(command));
-  if (::ioctl(directory, command, bytes.data()) == 0) return bytes;
-  if (errno != ENOTTY && errno != ENOSYS) return fail(Errc::kRefused, std::strerror(errno));
-  return fail(Errc::kUnsupported, std::string("this folder is not in a mount of kinfs, or ") + kOlderMount);
-}
-
 Result<settle::Answer> call_mount(int directory, const settle::Request& request) {
   if (changes_anything(request)) {
     if (auto proven = prove_writable(directory); !proven) return pass(std::move(proven));
   }
-  auto answer = call_in_pieces(directory, request);
-  const auto& history = request.history();
-  const bool is_of_snapshots =
-      history.has_create_snapshot() || history.has_remove_snapshot() || history.lists_snapshots();
-  const bool has_older_way =
-      (request.has_history() && !is_of_snapshots) || request.has_describe() || request.has_rule();
-  if (answer || !has_older_way || answer.error().code != Errc::kUnsupported) return answer;
-  return call_older_mount(directory, request);
+  return call_in_pieces(directory, request);
 }
 
 bool is_control_call(unsigned command, std::size_t bytes) { return command == kControlCommand && bytes == kPieceBytes; }

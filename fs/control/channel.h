@@ -14,17 +14,13 @@
 
 namespace kinfs::fs {
 
-inline constexpr const char* kOlderMount = "the mount runs an older release; unmount it and mount it again";
-
 /// Whether `request` needs the proof of write_proof.h.
 bool changes_anything(const settle::Request& request);
 /// Whether hosts have not answered.
 inline bool may_pass(const Error& error) { return error.code == Errc::kUnavailable || error.code == Errc::kTimeout; }
-/// Makes one ioctl with a buffer that begins with `bytes`, and returns that. Fails with kUnsupported or kRefused.
-Result<Bytes> send_ioctl(int directory, unsigned command, Bytes bytes);
 
-/// For commands. Fails with kUnsupported if the mount is of an older release, with kNotFound if a file has changed, and
-/// else with kUnavailable or kRefused.
+/// For commands. Fails with kNotFound if a file has changed, with kUnsupported if the folder takes no such request,
+/// and else with kUnavailable or kRefused; the last also outside of mounts, and in a mount of another format.
 Result<settle::Answer> call_mount(int directory, const settle::Request& request);
 
 /// Whether an ioctl with this number and so many bytes comes from call_mount().

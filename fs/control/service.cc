@@ -25,7 +25,7 @@ void tell_rule(const LocalRule& rule, settle::Folder& folder) {
     told.set_host_name(rule.host_name);
   } else if (rule.is_pattern) {
     folder.add_patterns(rule.name);
-    if (!rule.is_deliberate && folder.own_host() != 0) folder.add_older_patterns(rule.name);
+    if (!rule.is_deliberate) folder.add_older_patterns(rule.name);
   } else {
     auto& told = *folder.add_rules();
     told.set_name(rule.name);
@@ -115,7 +115,7 @@ Task<Result<settle::Answer>> ControlService::answer(std::uint64_t node, settle::
     out.set_text(survey->SerializeAsString());
   } else {
     const auto command = command_of_daemon(request, *directory, user);
-    if (!command) co_return fail(Errc::kUnsupported, kOlderMount);
+    if (!command) co_return fail(Errc::kUnsupported, "the mount knows no such request");
     auto asking = daemon_(command->first, command->second);
     auto text = co_await asking;
     if (!text) co_return pass(std::move(text));

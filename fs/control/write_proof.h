@@ -19,11 +19,10 @@ inline constexpr unsigned kWriteTicketCommand = _IOR('k', 0xC8, std::uint64_t);
 /// In this name space the kernel checks the mount, and no permission of the directory.
 inline constexpr const char* kWriteProofXattr = "system.kinfs.write-proof";
 /// The mount's refusal of a change without a proof.
-inline constexpr const char* kNoWriteProof =
-    "the mount is read-only, or newer than this command; use a writable mount, and the kinfs of its release";
+inline constexpr const char* kNoWriteProof = "the mount is read-only; use a writable mount";
 
 /// Call it before an ioctl that changes anything. Fails with kRefused on a read-only mount. Other failures are left to
-/// that ioctl: the mount of an older release gives no ticket, and needs none.
+/// that ioctl.
 inline Result<void> prove_writable(int directory) {
   std::uint64_t ticket = 0;
   if (::ioctl(directory, kWriteTicketCommand, &ticket) == 0 &&

@@ -126,10 +126,6 @@ Task<bool> Attributes::is_removed(std::uint64_t node) {
   co_return now.has_value() && now->place.life.removed;
 }
 
-bool Attributes::lists_openings(const DirectoryId& id) const {
-  return shared_.client.format_level() >= FormatLevel::kCopies && !is_local(id);
-}
-
 Task<Result<Attributes::Way>> Attributes::way_to(DirectoryId id) {
   Way out;
   while (!out.contains(id)) {
@@ -143,7 +139,7 @@ Task<Result<Attributes::Way>> Attributes::way_to(DirectoryId id) {
 }
 
 Task<Result<Unit>> Attributes::prepare_move(DirectoryId id, DirectoryId from, DirectoryId to) {
-  if (!lists_openings(id)) co_return Unit{};
+  if (is_local(id)) co_return Unit{};
   auto own = co_await shared_.rows.directory(id, Freshness::kRecent);
   if (!own) co_return pass(std::move(own));
   const auto old_way = co_await way_to(from);
@@ -182,7 +178,7 @@ Task<Result<Attr>> Attributes::put_change(DirectoryId id, std::uint64_t node, Ch
   shown->row = state->row;
   std::vector<Dot> dots;
   for (const auto& v : shown->row.versions) dots.push_back(v.dot);
-  if (lists_openings(id)) opening.event = shared_.rows.next_event();
+  if (!is_local(id)) opening.event = shared_.rows.next_event();
   auto version = shared_.rows.version(shown, dots, nullptr, Bytes(), false, {.makings = makings_of(shown->row)});
   // A time that is set by hand overrides every change of the directory seen so far, also those of this mount.
   if (state->stat.last_hlc >= version.hlc) version.hlc = Hlc{state->stat.last_hlc.value + 1};
@@ -195,14 +191,13 @@ Task<Result<Attr>> Attributes::put_change(DirectoryId id, std::uint64_t node, Ch
   }
   if (node == kRootNode && attributes.owner_set == Hlc{}) attributes.uid = top_uid_, attributes.gid = top_gid_;
   const auto before = attributes;
-  const bool has_level = shared_.client.format_level() >= FormatLevel::kWriters;
   if (change.uid) attributes.uid_set.reset();
   if (change.gid) attributes.gid_set.reset();
-  if (has_level && change.uid.has_value() != change.gid.has_value()) {
+  if (change.uid.has_value() != change.gid.has_value()) {
     auto& unchanged = change.uid ? attributes.gid_set : attributes.uid_set;
     unchanged = unchanged.value_or(attributes.owner_set);
   }
-  if (change.mode && has_level) note_earlier_mode(before, &attributes);
+  if (change.mode) note_earlier_mode(before, &attributes);
   if (change.mode) attributes.mode = *change.mode;
   if (change.mode) attributes.mode_set = version.hlc;
   if (change.uid) attributes.uid = *change.uid;
@@ -212,9 +207,7 @@ Task<Result<Attr>> Attributes::put_change(DirectoryId id, std::uint64_t node, Ch
   if (change.mtime_ns) attributes.mtime_set = version.hlc;
   if (change.acl) attributes.acl = *change.acl;
   for (const auto& [name, xattr] : change.xattrs) set_xattr(name, xattr, &attributes.xattrs);
-  if (change.atime_ns && shared_.client.format_level() >= FormatLevel::kComplete) {
-    attributes.atime_ns = *change.atime_ns != 0 ? *change.atime_ns : 1;
-  }
+  if (change.atime_ns) attributes.atime_ns = *change.atime_ns != 0 ? *change.atime_ns : 1;
   for (const auto& [rule, holds] : change.local_rules) attributes.local_rules.set(rule, holds, version.hlc);
   auto base = superseding(shown->row, dots);
   // A new mode or owner holds at once, also if the host of a pending opening never comes back.

@@ -36,7 +36,6 @@ class Attributes {
  private:
   /// `opening` has the gains that `change` does not tell.
   Task<Result<Attr>> put_change(DirectoryId id, std::uint64_t node, Change change, Opening opening);
-  bool lists_openings(const DirectoryId& id) const;
   using Way = std::map<DirectoryId, DirectoryAttributes>;
   /// Returns a directory that the kernel knows, and all above it.
   Task<Result<Way>> way_to(DirectoryId id);

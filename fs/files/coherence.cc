@@ -61,7 +61,7 @@ bool is_named_lock(const std::string& name) {
 }  // namespace
 
 Task<Result<Unit>> Coherence::claim_name(FilePtr file, bool for_lock) {
-  if (shared_.rows.follows() || shared_.client.format_level() < FormatLevel::kComplete) co_return Unit{};
+  if (shared_.rows.follows()) co_return Unit{};
   const RowId at = file->at();
   const auto is_untouched = [&] {
     return file->created() && file->at() == at && (for_lock ? file->size() == 0 : file->draft().changes() == 1) &&
@@ -108,7 +108,7 @@ Task<Result<RowPtr>> Coherence::read_after_race(RowId at) {
 
 Task<Result<Unit>> Coherence::before_locking(FilePtr file) {
   auto done = co_await claim_name(file, /*for_lock=*/true);
-  if (!done || shared_.rows.follows() || shared_.client.format_level() < FormatLevel::kComplete) co_return done;
+  if (!done || shared_.rows.follows()) co_return done;
   const RowId at = file->at();
   for (bool yields = true; may_have_lost(*file, at);) {
     auto has_joined = co_await join_winner(file, at, yields);

@@ -69,7 +69,6 @@ Task<Result<bool>> Renames::put_exchange(const Half* there, const Half* back) {
 }
 
 Task<Result<bool>> Renames::exchange(Ends ends) {
-  if (auto good = shared_.check_level(Errc::kInvalid, "exchanges of names"); !good) co_return pass(std::move(good));
   if (ends.to.shown == nullptr) co_return fail(Errc::kNotFound, ends.new_name + " is not there");
   if (ends.from.row->view.has_siblings() || ends.to.row->view.has_siblings()) {
     co_return fail(Errc::kInvalid, "a name with siblings cannot be exchanged; resolve the conflict first");

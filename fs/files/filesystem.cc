@@ -527,7 +527,6 @@ Task<Result<Found>> Filesystem::mknod(std::uint64_t parent, std::string name, Fi
                                       Caller caller, std::uint64_t device) {
   Entry entry;
   if (type == FileType::kCharacterDevice || type == FileType::kBlockDevice) {
-    if (auto good = shared_.check_level(Errc::kNotPermitted, "device files"); !good) co_return pass(std::move(good));
     entry.device = device;
   }
   entry.type = type;

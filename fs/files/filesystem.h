@@ -97,7 +97,7 @@ class Filesystem {
   /// Notes that the kernel has `attr`. Call it once the answer is out, before anything else.
   void told(const Attr& attr);
   Task<Result<Found>> mkdir(std::uint64_t parent, std::string name, std::uint32_t mode, Caller caller);
-  /// Makes a regular file, a fifo, a socket or a device file. The last fails with kNotPermitted below format level 2.
+  /// Makes a regular file, a fifo, a socket or a device file.
   Task<Result<Found>> mknod(std::uint64_t parent, std::string name, FileType type, std::uint32_t mode, Caller caller,
                             std::uint64_t device = 0);
   Task<Result<Found>> symlink(std::uint64_t parent, std::string name, std::string target, Caller caller);
@@ -149,7 +149,7 @@ class Filesystem {
   Task<Result<std::optional<Bytes>>> getxattr(std::uint64_t node, std::string name, std::uint32_t thread = 0);
   Task<Result<std::vector<std::string>>> listxattr(std::uint64_t node);
   /// Returns false if the attribute must be there, and is not. Fails with kExists if it must be new; with kNoSpace; and
-  /// with kUnsupported for an unknown name space and below format level 2.
+  /// with kUnsupported for an unknown name space.
   Task<Result<bool>> setxattr(std::uint64_t node, XattrChange change, Caller caller);
 
   // --- directories ---

@@ -36,7 +36,6 @@ bool Links::is_temporary(const Inode& inode) const {
 }
 
 Task<Result<Found>> Links::link(std::uint64_t node, RowId to, Caller caller) {
-  if (auto good = shared_.check_level(Errc::kNotPermitted, "hard links"); !good) co_return pass(std::move(good));
   auto is_own = co_await is_own_file(shared_, to);
   if (const auto* source = shared_.inodes.find(node); is_own && !*is_own && source != nullptr)
     is_own = co_await is_own_file(shared_, source->at);

@@ -17,8 +17,8 @@ class Links {
   Links(Shared& shared, OpenFiles& files, Lookup& lookup, NameChanges& names, Renames& renames)
       : shared_(shared), files_(files), lookup_(lookup), names_(names), renames_(renames) {}
 
-  /// Fails with kExists; with kTooLarge beyond kMostLinks; and with kNotPermitted for a directory, for the sibling of a
-  /// linked file, and below format level 2.
+  /// Fails with kExists; with kTooLarge beyond kMostLinks; and with kNotPermitted for a directory, and for the sibling
+  /// of a linked file.
   Task<Result<Found>> link(std::uint64_t node, RowId to, Caller caller);
   /// See NameChanges::remove. This and rename() fail with kAccess for the sibling of a file with several names, unless
   /// the caller owns that file or may write to it.

@@ -16,7 +16,7 @@
 namespace kinfs::fs {
 namespace {
 
-Result<void> check_local_rule(const LocalRule& rule, FormatLevel level) {
+Result<void> check_local_rule(const LocalRule& rule) {
   const auto& name = rule.name;
   if (rule.is_of_files && (rule.is_exception() || name.ends_with('/')))
     return fail(Errc::kInvalid, "a rule for files can neither begin with ! nor end with a slash");
@@ -27,14 +27,7 @@ Result<void> check_local_rule(const LocalRule& rule, FormatLevel level) {
     return fail(
         Errc::kInvalid,
         "a rule needs the name of one folder, without a slash, such as node_modules; or a pattern, such as /doc/build");
-  const auto needed = rule.host != kAllHosts || rule.is_of_files ? FormatLevel::kCopies
-                      : rule.is_pattern                          ? FormatLevel::kWriters
-                                                                 : FormatLevel::kComplete;
-  if (level >= needed) return {};
-  const char* feature = rule.is_of_files ? "files for each host" : rule.is_pattern ? "patterns" : "local folders";
-  return fail(Errc::kRefused, fmt::format("{} need format level {}. Upgrade kinfs on all hosts and mount again; `kinfs "
-                                          "status` names the hosts that are behind",
-                                          feature, number_of(needed)));
+  return {};
 }
 
 Result<void> check_rule_counts(const LocalRules& present, const std::vector<LocalRule>& added) {
@@ -77,7 +70,7 @@ Task<Result<Unit>> visit_rules_above(Shared& shared, RowId at, RulesVisit visit)
 
 Task<std::optional<LocalRule>> local_rule_for(Shared& shared, RowId at) {
   std::optional<LocalRule> out;
-  if (is_local(at.directory) || shared.client.format_level() < FormatLevel::kComplete) co_return out;
+  if (is_local(at.directory)) co_return out;
   // The two scopes decide apart, or an exception of another host would upload what this one keeps back.
   std::vector<NodeId> undecided(1, kAllHosts);
   undecided.push_back(shared.client.host_id());
@@ -158,7 +151,7 @@ Task<Result<LocalFolders::Description>> LocalFolders::describe(std::uint64_t nod
     for (const bool of_files : {false, true})
       std::ranges::move(state->attributes.local_rules.all(of_files), std::back_inserter(out.rules));
   }
-  if (shared_.client.format_level() >= FormatLevel::kCopies) out.own_host = shared_.client.host_id();
+  out.own_host = shared_.client.host_id();
   co_return out;
 }
 
@@ -225,7 +218,7 @@ Task<Result<Unit>> LocalFolders::set_rules(std::uint64_t node, std::vector<Local
   const auto held = present.all();
   Change change;
   for (auto& rule : rules) {
-    if (auto good = check_local_rule(rule, shared_.client.format_level()); !good) co_return pass(std::move(good));
+    if (auto good = check_local_rule(rule); !good) co_return pass(std::move(good));
     if (holds && rule.host != kAllHosts) {
       if (rule.host != shared_.client.host_id())
         co_return fail(Errc::kInvalid, "a pattern for one host must be set on that host");
@@ -240,8 +233,7 @@ Task<Result<Unit>> LocalFolders::set_rules(std::uint64_t node, std::vector<Local
       auto lifted = co_await uncover(at);
       if (!lifted) co_return lifted;
     }
-    rule.is_deliberate =
-        rule.is_pattern && rule.host == kAllHosts && shared_.client.format_level() >= FormatLevel::kCopies;
+    rule.is_deliberate = rule.is_pattern && rule.host == kAllHosts;
     const auto known = std::ranges::find(held, rule);
     bool changes = known == held.end() ? holds : !holds || (rule.is_deliberate && !known->is_deliberate);
     if (rule.is_of_files) changes = !holds || !present.has(rule);

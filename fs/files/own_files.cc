@@ -13,8 +13,7 @@ namespace kinfs::fs {
 namespace {
 
 bool can_be_own(Shared& shared, const RowId& at) {
-  return shared.client.format_level() >= FormatLevel::kCopies && shared.client.host_id() != kAllHosts &&
-         !is_local(at.directory) && !is_body(at);
+  return shared.client.host_id() != kAllHosts && !is_local(at.directory) && !is_body(at);
 }
 
 Task<Result<FileRuling>> file_ruling(Shared& shared, RowId at, NodeId host) {

@@ -319,8 +319,6 @@ Task<Result<bool>> Publisher::change_newer(FilePtr file, Change change) {
   const auto* newer = loader_.newer_than(*file, **row);
   if (newer == nullptr || newer->entry.unreadable) co_return false;
   if (find_xattr(change.xattrs, kCapability) != nullptr) co_return false;  // it is meant for the bytes that are open
-  // Below level 3, a version on top would either end the log or count as a commit. One beside it does neither.
-  if (newer->facts.is_logged && shared_.client.format_level() < FormatLevel::kWriters) co_return false;
   auto entry = entry_on_top(newer->entry, &(*row)->view, newer);
   set_attributes(change, &entry);
   const auto dots = superseded_by_write((*row)->view, newer);

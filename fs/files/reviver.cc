@@ -248,8 +248,6 @@ Task<Result<Hlc>> Reviver::rank_beside(RowPtr row, std::int64_t mtime_ns) {
 
 Task<Result<Unit>> Reviver::move_beside(Revival from, std::string name) {
   auto& rows = shared_.rows;
-  if (shared_.client.format_level() < FormatLevel::kWriters)
-    co_return fail(Errc::kRefused, "that needs all hosts upgraded; `kinfs status` names those that are not");
   const RowId to{from.at.directory, std::move(name)};
   if (to == from.at) co_return fail(Errc::kInvalid, "a file cannot stand beside itself");
   const auto first = co_await rows.lock(std::min(from.at, to));

@@ -49,7 +49,7 @@ class Reviver {
   /// Renames to a free name. Returns the version that this shows then.
   Task<Result<EventId>> move(Revival from, RowId to);
   /// Moves a file without hard links beside the versions of `name` in its directory, and replaces none of them. It gets
-  /// the plain name if its time of modification is the later one. Fails with kRefused below FormatLevel::kWriters.
+  /// the plain name if its time of modification is the later one.
   Task<Result<Unit>> move_beside(Revival from, std::string name);
   /// Returns `entry` as a file of its own, and copies its blocks.
   Task<Result<Entry>> copy(Entry entry);

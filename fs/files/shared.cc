@@ -44,11 +44,6 @@ void Shared::drop_pages(std::uint64_t node) {
   stale_pages.push_back(node);
 }
 
-Result<void> Shared::check_level(Errc code, const std::string& feature) const {
-  if (client.format_level() >= FormatLevel::kComplete) return {};
-  return fail(code, feature + " need all hosts upgraded; `kinfs status` names those that are not");
-}
-
 void Shared::note_unlinked(const RowState& row, const std::vector<Dot>& dots, std::optional<Caller> saver) {
   if (std::ranges::none_of(row.view.names, [](const Shown& one) { return one.entry.body.has_value(); })) return;
   for (auto& gone : pointers_among(row.row, dots)) unlinked.emplace_back(std::move(gone), saver);

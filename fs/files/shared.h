@@ -36,8 +36,6 @@ struct Shared {
   const SecondTries::Sighting* last_sighting(std::uint64_t node, std::uint32_t thread);
   /// Makes the kernel drop its pages of `node`: soon, and at the latest at the next open.
   void drop_pages(std::uint64_t node);
-  /// Fails with `code` until all hosts read format level 2. `feature` is a plural, for the message.
-  Result<void> check_level(Errc code, const std::string& feature) const;
   /// Notes that the versions `dots` are gone from `row`. `saver`: the program that has renamed a file over them.
   void note_unlinked(const RowState& row, const std::vector<Dot>& dots, std::optional<Caller> saver = {});
   /// Notes that `from` is gone from `row`, and goes on as `now` under another name.

@@ -39,7 +39,7 @@ std::vector<DirectoryId> ids_of_earlier(const NewDirectory& made, std::uint64_t 
 /// Returns the calls of mkdir(2) from which a version stems that supersedes all of `row`, a directory's own row.
 std::vector<EventId> makings_of(const Row& row);
 /// Makes `version` name the versions of `row`, a directory's own row, as seen. The history then knows that the
-/// directory had no other rights between them. Does nothing below format level 1.
+/// directory had no other rights between them.
 void note_replaced(const Row& row, Version* version);
 /// Notes in `attributes` that their mode has seen the mode and ACL of `earlier`, and forgets the oldest such notes.
 void note_earlier_mode(const DirectoryAttributes& earlier, DirectoryAttributes* attributes);

@@ -1,6 +1,6 @@
 // The hosts that show a removed directory.
 //
-// A removed directory comes back while any host has local files below it. From FormatLevel::kCopies on, the entry that
+// A removed directory comes back while any host has local files below it. The entry that
 // the mender puts then lists these hosts: its *audience*. For all other hosts the name is free. The list is no part of
 // an Entry, so a version that a program makes from such an entry is shown to all hosts. Pure functions.
 #pragma once

@@ -78,7 +78,7 @@ struct Unreadable {
   bool operator==(const Unreadable&) const = default;
 };
 
-/// Marks a version or a marker as part of an *own file*: one that each host has for itself. From level 4 on.
+/// Marks a version or a marker as part of an *own file*: one that each host has for itself.
 struct OwnFile {
   std::string host_name;  // a later host of this name shows the file too, until it has one of its own
   Hlc since;              // of the rule that has made it so, and never 0; only a later withdrawal ends it
@@ -103,12 +103,12 @@ struct Entry {
   /// else may change it.
   std::optional<Unreadable> unreadable;
   std::uint64_t device = 0;  // of a device file: its number
-  std::uint64_t holes = 0;   // blocks below the root that take no space; 0 if the file was written below level 2
+  std::uint64_t holes = 0;   // blocks below the root that take no space; 0 in old versions
   Bytes acl;                 // see acl.h
   Xattrs xattrs;
   /// Set in a pointer (links.h). It has only a type besides, and `file_id` is the id of its link.
   std::optional<DirectoryId> body;
-  /// From level 4 on, a file or the top of a local folder may be one host's own, which no other host shows.
+  /// A file or the top of a local folder may be one host's own, which no other host shows.
   NodeId own_host = kAllHosts;
   std::optional<OwnFile> own_file = {};  // set if that is no folder
   bool operator==(const Entry&) const = default;
@@ -140,10 +140,10 @@ struct DirectoryAttributes {
   Xattrs xattrs;
   std::int64_t atime_ns = 0;  // as set by utimes, by the latest version; 0: never
   LocalRules local_rules = {};
-  std::set<Bytes> earlier_modes = {};             // see note_earlier_mode(); empty below level 3
-  std::optional<Hlc> uid_set = {}, gid_set = {};  // if that was before `owner_set`; none below level 3
+  std::set<Bytes> earlier_modes = {};             // see note_earlier_mode()
+  std::optional<Hlc> uid_set = {}, gid_set = {};  // if that was before `owner_set`
   NodeId own_host = kAllHosts;                    // that of its entry, for those who put the entry anew
-  std::vector<Opening> openings = {};             // the oldest first; empty below level 4
+  std::vector<Opening> openings = {};             // the oldest first
   bool operator==(const DirectoryAttributes&) const = default;
 };
 

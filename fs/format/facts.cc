@@ -149,6 +149,7 @@ Bytes encode(const Facts& facts) {
   out.set_is_restored(facts.is_restored);
   out.set_is_imported(facts.is_imported);
   out.set_is_renumbered(facts.is_renumbered);
+  out.set_has_strict_run(facts.has_strict_run);
   out.set_is_blank(facts.is_blank);
   out.set_is_backup(facts.is_backup);
   out.set_set_aside(facts.set_aside.value);
@@ -190,6 +191,7 @@ Result<Facts> decode_facts(const Version& version) {
   out.is_restored = in.is_restored();
   out.is_imported = in.is_imported();
   out.is_renumbered = in.is_renumbered();
+  out.has_strict_run = in.has_strict_run();
   out.is_blank = in.is_blank();
   out.is_backup = in.is_backup();
   out.set_aside = Hlc{in.set_aside()};

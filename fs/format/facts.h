@@ -5,7 +5,7 @@
 // before. One counter for each mount would not do: a mount may edit two siblings of one file, and the later edit would
 // then claim to have seen the earlier one. All bounds below err the other way: a forgotten run makes a sibling.
 //
-// From format level 1 on, facts are stored as they are (Version::facts). For older versions see lineage.h.
+// Facts are stored as they are (Version::facts). For the oldest versions see lineage.h.
 // Pure functions.
 #pragma once
 
@@ -47,7 +47,7 @@ struct Facts {
   Origin origin = Origin::kNew;
   Save self;
   /// Two versions are of one file if they have one of these in common. It is the event that made the file, and survives
-  /// moves and all kinds of saves. A file from level 0 has the events of its last lineage.
+  /// moves and all kinds of saves. A file from before facts has the events of its last lineage.
   std::vector<EventId> identity;
   std::vector<Save> seen;     // the version vector: the last ancestor in each run
   std::vector<Save> recent;   // the last kMaxLineage ancestors, the newest first: siblings get their names from these
@@ -72,6 +72,8 @@ struct Facts {
   bool is_imported = false;
   /// A replayed machine had put these bytes under numbers that it has used twice (fs/merge/forks.h).
   bool is_renumbered = false;
+  /// The writer of this run passes over none of its own versions. Without that, passes_over() proves no fork.
+  bool has_strict_run = false;
 
   // Only markers have these.
   bool is_removal = false;                // the file was removed, and not moved; markers of 747a78c do not say which
@@ -90,7 +92,7 @@ struct Facts {
   /// Whether `save` is an ancestor.
   bool has_seen(const Save& save) const;
   /// Whether `recent` shows that the run of `save` has passed over it, whatever has_seen() says. Only a replayed
-  /// machine continues one version twice in one run, so this proves a fork.
+  /// machine continues one version twice in one run, so this proves a fork; see `has_strict_run`.
   bool passes_over(const Save& save) const;
   /// Whether `recent` has the event of `save` with another clock. That is a fork, or a retry that got a new clock.
   bool lists_other_clock(const Save& save) const;
@@ -104,7 +106,7 @@ struct Facts {
   bool operator==(const Facts&) const = default;
 };
 
-/// Returns the facts of a version of any level. Facts that cannot be read are those of a new file, which replaces
+/// Returns the facts of a version of any format. Facts that cannot be read are those of a new file, which replaces
 /// nothing.
 Facts facts_of(const Version& version);
 /// Reads Version::facts. Fails with kCorrupt for bytes that encode() does not make, and with kFormat for later fields.

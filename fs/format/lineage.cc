@@ -9,15 +9,12 @@ namespace {
 using Lineage = std::vector<Ancestor>;
 
 constexpr std::size_t kDigestBytes = sizeof(Digest256);
-constexpr std::size_t kNoteBytes = 32;   // of attributes: mode, uid and gid share 16, each time has 8
-constexpr std::size_t kChunkBytes = 64;  // the most that a root holds
+constexpr std::size_t kNoteBytes = 32;  // of attributes: mode, uid and gid share 16, each time has 8
 constexpr ByteView kPlaced = "p", kWent = "w", kUndone = "u", kLogged = "l";
 
 bool is_note(const Ancestor& ancestor) { return ancestor.event == EventId{}; }
 bool is_note(const Ancestor& ancestor, ByteView kind) { return is_note(ancestor) && ancestor.root == kind; }
 Save save_of(const Ancestor& ancestor) { return {ancestor.event, ancestor.event.sequence, ancestor.hlc}; }
-
-// --- Reading ---
 
 std::optional<Digest256> content_in(const Lineage& lineage, const EventId& event) {
   for (const auto& ancestor : lineage) {
@@ -69,56 +66,6 @@ void read_changes(const Lineage& lineage, const Entry& entry, Facts* facts) {
   }
 }
 
-// --- Writing ---
-
-Bytes root_of(const Entry& before, const Entry* next) {
-  Bytes out(bytes_view(content_digest(before)));
-  if (next == nullptr || before.unreadable || before.type == FileType::kDirectory) return out;
-  const auto old = attributes_of(before);
-  const auto now = attributes_of(*next);
-  const std::size_t end = has_same_content(before, *next) ? kAttributes : kModified;  // each edit changes the times
-  if (std::equal(old.begin(), old.begin() + end, now.begin())) return out;
-  append_be32(out, before.mode);
-  append_be32(out, before.uid);
-  append_be64(out, before.gid);
-  append_be64(out, static_cast<std::uint64_t>(before.mtime_ns));
-  append_be64(out, static_cast<std::uint64_t>(before.atime_ns));
-  return out;
-}
-
-void insert_at(std::ptrdiff_t at, Ancestor ancestor, Lineage* lineage) {
-  lineage->insert(lineage->begin() + at, std::move(ancestor));
-  lineage->resize(std::min(lineage->size(), kMaxLineage));
-}
-
-void say(ByteView kind, Hlc when, Lineage* lineage) {
-  std::erase_if(*lineage, [kind](const Ancestor& a) { return is_note(a, kind); });
-  insert_at(1, {EventId{}, when, Bytes(kind)}, lineage);
-}
-
-void say_place(const NamePlace& place, Lineage* lineage) {
-  const Bytes all = Bytes(bytes_view(place.first)) + place.second;
-  const auto chunks = (all.size() + kChunkBytes - 1) / kChunkBytes;
-  lineage->resize(std::min(lineage->size(), kMaxLineage - chunks));
-  for (std::size_t i = 0; i < chunks; ++i) {
-    lineage->push_back({EventId{}, Hlc{i}, all.substr(i * kChunkBytes, kChunkBytes)});
-  }
-}
-
-Lineage first_lineage(const Step& step) {
-  constexpr std::size_t kMostKept = 4;  // a file that is made again and again must not grow by that
-  if (step.kind == Step::Kind::kRenewal) return {Ancestor{EventId{}, step.placed.value_or(Hlc{}), {}}};
-  if (step.kind == Step::Kind::kNoName) return {Ancestor{EventId{}, Hlc{}, "."}};  // see name_made_of()
-  Lineage out;
-  for (const auto& event : step.makings) out.push_back({event, Hlc{}, {}});
-  if (step.marker == nullptr) return out;
-  out = {Ancestor{}, Ancestor{step.marker->event, step.marker->hlc, {}}};
-  for (const auto& ancestor : step.marker->lineage) {
-    if (!is_note(ancestor) && out.size() <= kMostKept) out.push_back(ancestor);
-  }
-  return out;
-}
-
 }  // namespace
 
 Facts read_lineage(const Version& version) {
@@ -151,22 +98,6 @@ Facts read_lineage(const Version& version) {
   } else if (const auto entry = decode_entry(version.value)) {
     read_changes(lineage, *entry, &out);
   }
-  return out;
-}
-
-std::vector<Ancestor> write_lineage(const Step& step, Hlc hlc) {
-  if (step.parent == nullptr) return first_lineage(step);
-  auto out = extend_lineage(*step.parent, root_of(*step.before, step.after));
-  if (out.size() > 2 && out[1].event == out[2].event) out.erase(out.begin() + 1);  // the parent came from another name
-  if (step.placed || step.kind == Step::Kind::kMoveHere) say(kPlaced, step.placed.value_or(hlc), &out);
-  if (step.kind == Step::Kind::kMoveHere || step.kind == Step::Kind::kMoveOver) {
-    insert_at(0, {step.parent->event, step.parent->hlc, {}}, &out);
-  }
-  if (step.kind == Step::Kind::kRemoval) out.front().root.clear();
-  if (step.went) say(kWent, *step.went, &out);
-  if (step.place) say_place(*step.place, &out);
-  if (step.is_logged == true) say(kLogged, hlc, &out);
-  for (const auto& save : step.undone) insert_at(0, {save.event, save.hlc, Bytes(kUndone)}, &out);
   return out;
 }
 

@@ -1,4 +1,5 @@
-// Format level 0 hides the facts of a version in its lineage. These two functions alone know how. Private to fs/format.
+// The oldest versions hide their facts in a lineage. That is a part of their digest, so they are never rewritten. This
+// function alone knows how to read it. Private to fs/format.
 //
 // An ancestor's `root` has the digest of its content, and its attributes if the next version has others. The root of
 // the newest ancestor is empty if a name changed: in a tombstone the file was removed, in a version it came from
@@ -10,18 +11,13 @@
 //   with a root of "w"    the file of this marker went at that time; it is the second one
 //   with a root of "l"    the file is a database, and has commits in its log; it counts only as the second one
 //   the last ones         these have the place where the file went, or from where the directory came
-// Releases before these notes ignore them.
 #pragma once
 
-#include <vector>
-
-#include "fs/format/step.h"
+#include "fs/format/facts.h"
 
 namespace kinfs::fs {
 
 /// Returns the facts that the lineage of `version` tells. Each ancestor is a run of its own.
 Facts read_lineage(const Version& version);
-/// Returns the lineage that releases up to 08eb0ba give to a version with the clock `hlc`.
-std::vector<Ancestor> write_lineage(const Step& step, Hlc hlc);
 
 }  // namespace kinfs::fs

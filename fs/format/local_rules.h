@@ -1,5 +1,5 @@
 // The rules by which new folders become local ones, and files become each host's own. They are attributes of a shared
-// directory, from FormatLevel::kComplete on. Pure functions.
+// directory. Pure functions.
 #pragma once
 
 #include <compare>
@@ -28,15 +28,15 @@ inline constexpr NodeId kAllHosts{};
 struct LocalRule {
   std::string name;
   bool at_any_depth = false;  // else the rule holds for the directory's own entry of that name
-  bool is_pattern = false;    // from FormatLevel::kWriters on: `name` is a line of gitignore(5), and sets its depth
-  /// From FormatLevel::kCopies on, a pattern may hold only for the folders that one host makes. The id outlasts a new
+  bool is_pattern = false;    // `name` is a line of gitignore(5), and sets its depth
+  /// A pattern may hold only for the folders that one host makes. The id outlasts a new
   /// name and a new disk, and no later host of the same name inherits it.
   NodeId host = kAllHosts;
   std::string host_name = {};  // for people; no comparison counts it
-  /// A pattern for all hosts that was set from FormatLevel::kCopies on, and so by no ignore file of one device. No
+  /// A pattern for all hosts that no ignore file of one device has set. Old patterns do not say so. No
   /// comparison counts it.
   bool is_deliberate = false;
-  /// From FormatLevel::kCopies on, a pattern may be a *file rule*: the hosts for which it holds have their own files
+  /// A pattern may be a *file rule*: the hosts for which it holds have their own files
   /// under the names that match (Entry::own_file). It says nothing about folders, and has no exceptions.
   bool is_of_files = false;
 

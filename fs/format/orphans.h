@@ -3,8 +3,7 @@
 //
 // The mount puts each state of an orphan into a row that no directory shows, with the same durability as any save. A
 // mender removes it from there a moment later, and each host takes it into the history of the lost name. So nothing
-// stays behind if the mount dies. The rows have no new field, so they wait for no format level: an older host stores
-// them, and leaves the rest to the others, or to its own upgrade.
+// stays behind if the mount dies.
 //
 // Pure functions.
 #pragma once

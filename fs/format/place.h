@@ -4,8 +4,8 @@
 // move it into itself, or remove it while others put files there. This row then decides for all of them, and the mender
 // (fs/mend/mender.h) corrects the names.
 //
-// A directory has no such row until it is moved or removed, or another one is moved below it. Releases before this one
-// take no notice of the row: its sort key is too short for a name.
+// A directory has no such row until it is moved or removed, or another one is moved below it. The sort key of the row
+// is too short for a name.
 #pragma once
 
 #include <cstdint>

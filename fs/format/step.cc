@@ -4,7 +4,6 @@
 #include <array>
 #include <utility>
 
-#include "fs/format/lineage.h"
 #include "fs/format/links.h"
 #include "storage/model/record_codec.h"
 
@@ -152,13 +151,7 @@ std::uint64_t FactWriter::run_for(const EventId& event, const std::vector<Save>&
   return first.sequence;
 }
 
-void FactWriter::write(const Step& step, FormatLevel level, Version* version) {
-  // A version with facts proves that the level has risen.
-  const auto has_facts = [](const Version* one) { return one != nullptr && !one->facts.empty(); };
-  if (level < FormatLevel::kFacts && !has_facts(step.parent) && !has_facts(step.marker)) {
-    version->lineage = write_lineage(step, version->hlc);
-    return;
-  }
+void FactWriter::write(const Step& step, Version* version) {
   if (version->tombstone && step.parent == nullptr) return;  // see only_keeps_names()
   auto facts = step.marker != nullptr   ? over_marker(facts_of(*step.marker))
                : step.parent != nullptr ? over_parent(step, version->hlc)
@@ -185,13 +178,12 @@ void FactWriter::write(const Step& step, FormatLevel level, Version* version) {
   facts.went = step.went;
   facts.is_removal = step.kind == Step::Kind::kRemoval;
   facts.outlasts_name = step.outlasts_name;
-  // Below level 3, a version that keeps the log counts as another commit, which a program's chmod(2) must not.
-  const auto logged = level >= FormatLevel::kWriters || !step.is_open.has_value() ? log_kept_by(step) : std::nullopt;
-  if (level >= FormatLevel::kWriters) facts.logged = logged;
-  facts.is_logged = logged || step.is_logged == true;
+  facts.logged = log_kept_by(step);
+  facts.is_logged = facts.logged || step.is_logged == true;
   facts.is_backup |= step.is_backup;
-  if (level >= FormatLevel::kWriters) facts.writer = writer_after(step, version->event.client);
-  facts.is_restored = step.is_restored && level >= FormatLevel::kWriters;
+  facts.writer = writer_after(step, version->event.client);
+  facts.is_restored = step.is_restored;
+  facts.has_strict_run = true;
   // A version has a branch only beside siblings, so the fact ends with its conflict.
   facts.is_imported = step.is_imported ||
                       (step.past != nullptr && step.past->is_imported && step.after != nullptr && step.after->branch);

@@ -8,7 +8,6 @@
 #include <vector>
 
 #include "fs/format/facts.h"
-#include "storage/model/format_level.h"
 
 namespace kinfs::fs {
 
@@ -55,8 +54,8 @@ bool is_backup_name(std::string_view name, std::string_view new_name);
 /// Writes the facts of the versions of one client. Threading: one thread at a time.
 class FactWriter {
  public:
-  /// Sets the facts of `version`, whose event and clock are set, in the format of `level`.
-  void write(const Step& step, FormatLevel level, Version* version);
+  /// Sets the facts of `version`, whose event and clock are set.
+  void write(const Step& step, Version* version);
 
  private:
   std::uint64_t run_for(const EventId& event, const std::vector<Save>& seen);

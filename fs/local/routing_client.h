@@ -44,7 +44,6 @@ class RoutingClient final : public Client {
   std::uint64_t connections() const override { return inner_.connections(); }
   EventId next_event() override { return inner_.next_event(); }
   Hlc next_hlc() override { return inner_.next_hlc(); }
-  FormatLevel format_level() const override { return inner_.format_level(); }
   const std::string& host() const override { return inner_.host(); }
 
  private:

@@ -282,8 +282,7 @@ Task<bool> Mender::mend_file(RowId at) {
     if (!host_.may_renumber(*version)) co_return true;
     ++clock.value;
     dots.push_back(version->dot);
-    put.add.push_back(
-        renumbered(*version, client_.next_event(), clock, client_.format_level() >= FormatLevel::kCopies));
+    put.add.push_back(renumbered(*version, client_.next_event(), clock, /*tells_fork=*/true));
   }
   put.sort_key = sort_key(at.name);
   put.base = superseding(*stored, dots);
@@ -450,8 +449,7 @@ Task<Result<Unit>> Mender::look_inside(DirectoryId id, Directory* directory) {
   if (!was_removed) co_return Unit{};
   const bool is_needed = directory->has_shared_names || !hosts.empty();
   if (is_needed == life.removed) life = {life.changed, life.mended + 1, !life.removed};
-  if (!directory->has_shared_names && !is_own_top(id) && hosts.size() <= kLargestAudience &&
-      client_.format_level() >= FormatLevel::kCopies)
+  if (!directory->has_shared_names && !is_own_top(id) && hosts.size() <= kLargestAudience)
     directory->audience = std::move(hosts);
   co_return Unit{};
 }

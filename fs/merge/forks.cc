@@ -51,7 +51,9 @@ std::vector<const Version*> collisions_in(const Row& row) {
 
 const Version* proof_of_fork(const Row& before, const Row& after) {
   if (before.empty() || is_next_event(before, after)) return nullptr;
-  if (const auto all = collisions_in(after); !all.empty()) return all.front();
+  for (const auto* version : collisions_in(after)) {
+    if (facts_of(*version).has_strict_run) return version;
+  }
   std::vector<Facts> heirs;
   for (const auto& version : after.versions) {
     if (version.facts.empty() || before.context.covers(version.event)) continue;
@@ -61,7 +63,7 @@ const Version* proof_of_fork(const Row& before, const Row& after) {
     const auto is_passed = [&](const Facts& heir) {
       return std::ranges::count(heir.recent, old.event, &Save::event) == 0 && heir.passes_over(facts_of(old).self);
     };
-    if (!old.facts.empty() && std::ranges::any_of(heirs, is_passed)) return &old;
+    if (std::ranges::any_of(heirs, is_passed) && facts_of(old).has_strict_run) return &old;
   }
   return nullptr;
 }
@@ -72,7 +74,7 @@ Version renumbered(Version version, const EventId& event, Hlc hlc, bool tells_fo
     // The other life of the machine may claim to have seen the events in these two.
     facts->content = {facts->self};
     facts->logged.reset();
-    facts->is_renumbered = tells_fork;
+    facts->is_renumbered = tells_fork && facts->has_strict_run;
     version.facts = encode(*facts);
   }
   return version;

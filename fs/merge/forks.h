@@ -13,11 +13,12 @@ namespace kinfs::fs {
 /// share their dot or event with a different version, or a live one passes over them (Facts::passes_over).
 std::vector<const Version*> collisions_in(const Row& row);
 
-/// Returns a version that proves a fork when the row of a name changes like this; null if there is none.
+/// Returns a version that proves a fork when the row of a name changes like this; null if there is none. Only
+/// one with Facts::has_strict_run can: other writers have passed over their own versions.
 const Version* proof_of_fork(const Row& before, const Row& after);
 
 /// Returns `version` under a new event and clock, as an edit that no other version has seen. `tells_fork` sets
-/// Facts::is_renumbered, and needs format level 4.
+/// Facts::is_renumbered, if the version can prove a fork.
 Version renumbered(Version version, const EventId& event, Hlc hlc, bool tells_fork);
 
 }  // namespace kinfs::fs

@@ -105,7 +105,7 @@ bool has(const std::vector<EventId>& sorted, const EventId& event) {
   return std::binary_search(sorted.begin(), sorted.end(), event);
 }
 
-/// Below level 3, the copy that a mender makes names no commit, but keeps the host and the time.
+/// In old data, the copy that a mender has made names no commit, but keeps the host and the time.
 bool is_same_log(const Part& a, const Part& b) {
   return a.facts.logged_by().event.client == b.facts.logged_by().event.client ||
          (a.version->host == b.version->host && a.version->time_ns == b.version->time_ns);

@@ -2,7 +2,6 @@
 
 #include <cstring>
 
-#include "fs/control/older_calls.h"
 #include "fs/control/service.h"
 #include "fs/control/write_proof.h"
 #include "fs/mount/caller_rights.h"
@@ -37,8 +36,7 @@ void op_ioctl(fuse_req_t req, fuse_ino_t node, unsigned command, void* /*argumen
     server_of(req).write_tickets[fi->fh] = {node, uid};
     return (void)fuse_reply_ioctl(req, 0, &fi->fh, sizeof fi->fh);
   }
-  const bool is_older = is_older_call(command, size);
-  if (!is_older && !is_control_call(command, size)) return (void)fuse_reply_err(req, ENOTTY);
+  if (!is_control_call(command, size)) return (void)fuse_reply_err(req, ENOTTY);
   auto* service = server_of(req).options.control;
   const auto* ticket = ticket_of(req, node, fi->fh);
   const bool is_read_only = ticket == nullptr || !ticket->is_proven;
@@ -46,9 +44,7 @@ void op_ioctl(fuse_req_t req, fuse_ino_t node, unsigned command, void* /*argumen
     return service->answer(node, std::move(request), user, is_read_only);
   };
   const Bytes bytes(static_cast<const char*>(in), size);
-  const auto call = [&](Filesystem&) {
-    return is_older ? answer_older_call(bytes, serve) : service->channel().exchange(fi->fh, uid, bytes, serve);
-  };
+  const auto call = [&](Filesystem&) { return service->channel().exchange(fi->fh, uid, bytes, serve); };
   run(req, kIoctl, About::kNodeChange, call,
       [](Server&, fuse_req_t r, const Bytes& piece) { fuse_reply_ioctl(r, 0, piece.data(), piece.size()); });
 }

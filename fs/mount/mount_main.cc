@@ -34,6 +34,7 @@
 #include <string>
 #include <vector>
 
+#include "cluster/net/introduction.h"
 #include "cluster/net/socket_client.h"
 #include "fs/control/service.h"
 #include "fs/files/filesystem.h"
@@ -371,6 +372,8 @@ std::optional<Refusal> begin(const Options& options, Mount& mount, const Shift& 
   }
   mount.client = std::move(*client);
   if (shift.connection < 0) {
+    const auto met = cluster::wait_for(mount.strand, mount.client->admin(cluster::kReadyCommand, {}));
+    if (!met && met.error().code == Errc::kFormat) return Refusal{kRefused, met.error().text};
     if (auto refusal = find_volume(options.volume, *mount.client, mount.strand)) return refusal;
   }
   mount.routes.emplace(*mount.client, [inner = mount.client.get()] { return inner->is_elsewhere(); });

@@ -78,11 +78,6 @@ std::vector<PastAccessCheck::Span> PastAccessCheck::spans_of(const DirectoryId& 
   return out;
 }
 
-/// Hosts of older releases cannot act as witnesses.
-bool PastAccessCheck::needs_witness(const PastMoment& moment) const {
-  return moment.witness != kWitnessNotNoted && rows_.client().format_level() >= FormatLevel::kCopies;
-}
-
 bool PastAccessCheck::was_always_open(const DirectoryId& id, const PastFolder& folder) const {
   const auto lets_in = [&](const DirectoryAttributes& one) { return Permission(user_, id, one).allows(X_OK); };
   return std::ranges::all_of(folder.versions(""), [&](const auto& one) {
@@ -119,7 +114,8 @@ bool PastAccessCheck::was_open(const DirectoryId& id, const FolderPtr& folder, c
     if (chain_of(id, versions).has_gap()) with_gaps_.insert(folder);
     if (!was_always_open(id, *folder)) once_closed_.insert(folder);
   }
-  if (once_closed_.contains(folder) && needs_witness(moment) && !was_open_on_witness(id, *folder, moment)) return false;
+  if (once_closed_.contains(folder) && moment.witness != kWitnessNotNoted && !was_open_on_witness(id, *folder, moment))
+    return false;
   const auto has_rows = [&](const auto& kept) { return folder->is_kept_by(kept.first); };
   const auto is_placed = [&](const auto& one) {
     const PastVersion& record = one.second;
@@ -199,7 +195,7 @@ Task<Result<std::vector<DirectoryId>>> PastAccessCheck::parents_at(DirectoryId i
     }
     out.push_back(next.second);
   }
-  if (!needs_witness(moment)) co_return out;
+  if (moment.witness == kWitnessNotNoted) co_return out;
   auto unplaced = co_await unplaced_parents(id, folder, moment);
   if (!unplaced) co_return unplaced;
   out.insert(out.end(), unplaced->begin(), unplaced->end());

@@ -42,7 +42,6 @@ class PastAccessCheck {
   bool is_open(const DirectoryId& id, const PastVersion& own_row) const;
   RightsChain chain_of(const DirectoryId& id, const PastFolder::Versions& versions) const;
   std::vector<Span> spans_of(const DirectoryId& id, const PastFolder& folder) const;
-  bool needs_witness(const PastMoment& moment) const;
   bool was_always_open(const DirectoryId& id, const PastFolder& folder) const;
   bool was_open_on_witness(const DirectoryId& id, const PastFolder& folder, const PastMoment& moment) const;
   /// Returns the parents of a moved directory of which the witness cannot tell whether it was in them.

@@ -71,7 +71,6 @@ class Forgetter {
     auto obstacles = co_await reader_.forget(std::move(orders_));
     if (!obstacles) co_return pass(std::move(obstacles));
     for (const auto& one : *obstacles) answer_->add_purge_obstacles(one);
-    answer_->set_all_hosts_name_obstacles(reader_.format_level() >= FormatLevel::kCopies);
     done = co_await forget_in_snapshots(*snapshots, std::move(path));
     answer_->set_forgotten(forgotten_.size());
     for (const auto& name : partial_) answer_->add_partial_snapshots(name);

@@ -368,7 +368,6 @@ Task<std::vector<NamePlace>> PastReader::names_of(DirectoryId id) {
 }
 
 Task<Result<Returns>> PastReader::returns_of(FileId file) {
-  if (client_.format_level() < FormatLevel::kCopies) co_return Returns();
   auto all = co_await hosts(/*is_for_rows=*/true);
   if (!all) co_return pass(std::move(all));
   // The waiting notes come first: one that is put meanwhile is then seen twice, and not missed.

@@ -40,7 +40,6 @@ class PastReader {
   Task<Result<FolderPtr>> folder(const Bytes& snapshot, const DirectoryId& id, std::int64_t least_ns) {
     return snapshot.empty() ? folder(id, least_ns) : snapshots_.folder(snapshot, id);
   }
-  FormatLevel format_level() const { return client_.format_level(); }
   Snapshots& snapshots() { return snapshots_; }
   /// Returns the versions that came to a row up to `until_ns`, oldest first. Follows hard links, and renames to the
   /// row.

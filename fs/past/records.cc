@@ -35,10 +35,7 @@ bool HistoryState::take_room(std::uint64_t size) {
   constexpr std::uint64_t kRecordBytes = 1500;
   const auto after = recent_bytes + size + kRecordBytes;
   const bool is_large = size > kInlineBytes;
-  // A daemon of release 0.3.0 tells only its limits.
-  const auto most = complete_ns == 0 ? (is_large ? block_limit_bytes : limit_bytes)
-                    : is_large       ? undoable_block_bytes
-                                     : undoable_bytes;
+  const auto most = is_large ? undoable_block_bytes : undoable_bytes;
   if (limits.days == 0 || after > most) return false;
   recent_bytes = after;
   return true;

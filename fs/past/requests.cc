@@ -21,9 +21,6 @@ Task<Result<bool>> may_walk(PastTree& tree, const std::vector<DirectoryName>& wa
 }
 
 Task<Result<Snapshot>> create_snapshot(PastTree& tree, const settle::HistoryCall& call, const Viewer& viewer) {
-  if (tree.rows().client().format_level() < FormatLevel::kWriters)
-    co_return fail(Errc::kRefused,
-                   "snapshots need format level 3; `kinfs status` names the hosts that need an upgrade");
   Snapshot out{.name = call.create_snapshot(), .uid = viewer.uid()};
   if (auto good = check_snapshot_name(out.name); !good) co_return pass(std::move(good));
   const auto top = tree.views().top_directory();

@@ -145,7 +145,7 @@ Returns returns_by(const NamePlace& place, const Row& before, const Row& after, 
     note.version.value.clear();
     note.version.tree.reset();
     note.is_untraceable = is_late && one.facts.is_removal && !tells_other_end(one, all);
-    // A file that is restored over another one takes that one's identity. A file from level 0 has no lasting one.
+    // A file that is restored over another one takes that one's identity. A file from before facts has no lasting one.
     const bool is_put_over = is_back && was_file_shown(one, all);
     if (!is_put_over || outlasts) out.push_back(note);
     note.file = one.entry_id;

@@ -4,7 +4,7 @@
 // lost, so the absence of a later one proves nothing. A *return* names a version with which the file went on, and stays
 // for good. The known ends of a file count only if they account for each of its returns (present.h).
 //
-// Daemons note the returns (daemon/host/past/return_log.h) from FormatLevel::kCopies on. Pure functions.
+// Daemons note the returns (daemon/host/past/return_log.h). Pure functions.
 #pragma once
 
 #include "fs/past/records.h"

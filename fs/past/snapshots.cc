@@ -150,7 +150,6 @@ void Snapshots::take_row(Walk& walk, const NamePlace& place, const Row& row, con
     if (below && is_local(*below)) {
       if (!shown.plain || !std::exchange(is_noted, true)) note_local(walk, name);
       if (entry.own_host != kAllHosts && !view.names.empty()) continue;
-      if (client_.format_level() < FormatLevel::kCopies) continue;
     }
     if (below && walk.seen.emplace(*below, name).second) walk.left.push_back(*below);
     if (!walk.closed.contains(place.first)) {
@@ -211,12 +210,7 @@ Task<Result<Snapshot>> Snapshots::create(Snapshot snapshot, settle::User maker) 
   walk.snapshot.is_whole = true;
   std::ranges::sort(walk.snapshot.local_folders);
   auto head = walk.snapshot;
-  if (client_.format_level() < FormatLevel::kCopies) {
-    head.local_count = 0;
-    head.local_folders.clear();
-  } else {
-    head.is_at_quorum = !client_.roams() && degraded_puts_ == degraded_before;
-  }
+  head.is_at_quorum = !client_.roams() && degraded_puts_ == degraded_before;
   if (done) done = co_await put_head(snapshot.key, pack(head));
   if (done) co_return walk.snapshot;
   (void)co_await remove(snapshot);  // if that fails too, the list shows it as unfinished
@@ -312,7 +306,7 @@ Task<Result<Unit>> Snapshots::put_ends(const Bytes& key, const Ends& ends) {
 }
 
 Task<Result<FolderPtr>> Snapshots::with_ends(Bytes key, NamePlace place, FolderPtr history) {
-  if (key.empty() || client_.format_level() < FormatLevel::kCopies) co_return history;
+  if (key.empty()) co_return history;
   const auto partition = ends_of(key), prefix = prefix_in_snapshot(place);
   auto out = std::make_shared<PastFolder>();
   std::size_t count = 0;

@@ -6,11 +6,11 @@
 //   directory                the number of the directory's records; without it, a reader could take a part for all
 //   directory name 0 event   a packed PastVersion; the row's version names the same tree of blocks
 //
-// The directories above its folder have only their attributes, and the name that leads on. From
-// FormatLevel::kCopies on, a local folder has its name, which leads to a directory without records.
+// The directories above its folder have only their attributes, and the name that leads on. A local folder
+// has its name, which leads to a directory without records.
 //
-// Other users need the last rights and place of a file (present.h), also when the history has let them go. So from
-// FormatLevel::kCopies on, a second partition key has the snapshot's *ends*: the records by which its files have left
+// Other users need the last rights and place of a file (present.h), also when the history has let them go. So a
+// second partition key has the snapshot's *ends*: the records by which its files have left
 // their rows since, without contents, under sort keys of the second form. A kTrace says that a file has come to a row.
 // The ends of a directory's own row are the versions before and after each change of its rights.
 // Daemons put them (daemon/host/past/snapshot_care.h).

@@ -64,8 +64,7 @@ Task<Result<Unit>> put_reused_anew(Client& client, VolumeId volume, Bytes partit
                            std::ranges::any_of(heirs, [&](const Facts& heir) { return heir.passes_over(save); });
     const auto has_other = [&](const Facts& heir) { return costs_a_sibling && heir.lists_other_clock(save); };
     if (result.added.at(i) != Dot{} || (!is_proved && std::ranges::none_of(heirs, has_other))) continue;
-    put.add.push_back(renumbered(added[i], client.next_event(), added[i].hlc,
-                                 is_proved && client.format_level() >= FormatLevel::kCopies));
+    put.add.push_back(renumbered(added[i], client.next_event(), added[i].hlc, is_proved));
   }
   if (put.add.empty()) co_return Unit{};
   options.exclusive = false;

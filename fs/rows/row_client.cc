@@ -234,7 +234,7 @@ Version RowClient::version(const RowPtr& shown, const std::vector<Dot>& dots, co
     step.past = &parent->facts;
   }
   if (shown) step.marker = marker_below(shown->row, dots, step);
-  facts_.write(step, client_.format_level(), &v);
+  facts_.write(step, &v);
   return v;
 }
 

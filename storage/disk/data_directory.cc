@@ -14,6 +14,8 @@
 #include <system_error>
 #include <utility>
 
+#include "storage/model/format.h"
+
 namespace kinfs {
 namespace {
 
@@ -47,8 +49,8 @@ Result<void> sync_directory(const std::string& path) {
   return {};
 }
 
-Result<void> write_file_synced(const std::string& path, std::string_view text) {
-  const int fd = ::open(path.c_str(), O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
+Result<void> write_file_synced(const std::string& path, std::string_view text, int flags = O_CREAT | O_TRUNC) {
+  const int fd = ::open(path.c_str(), O_WRONLY | O_CLOEXEC | flags, 0600);
   if (fd < 0) return errno_error("cannot create", path, errno);
   const ssize_t n = ::write(fd, text.data(), text.size());
   int error = n < 0 ? errno : (static_cast<std::size_t>(n) < text.size() ? ENOSPC : 0);
@@ -57,6 +59,8 @@ Result<void> write_file_synced(const std::string& path, std::string_view text) {
   if (error != 0) return errno_error("cannot write", path, error);
   return {};
 }
+
+std::string format_line() { return fmt::format("{}{}\n", kFormatPrefix, kFormat); }
 
 bool exists(const std::string& path) {
   std::error_code ignored;
@@ -83,8 +87,7 @@ Result<std::string> foreign_entry(const std::string& path) {
   return std::string();
 }
 
-Result<DataDirectory> DataDirectory::claim(const std::string& path, int format_version, int oldest_format,
-                                           int newest_format) {
+Result<DataDirectory> DataDirectory::claim(const std::string& path) {
   std::error_code error;
   const stdfs::file_status status = stdfs::status(path, error);
   if (stdfs::exists(status) && !stdfs::is_directory(status)) {
@@ -95,7 +98,7 @@ Result<DataDirectory> DataDirectory::claim(const std::string& path, int format_v
     if (error) return errno_error("cannot create", path, error.value());
     ::chmod(path.c_str(), 0700);
   }
-  DataDirectory directory(path, format_version, oldest_format, newest_format);
+  DataDirectory directory(path);
   if (!exists(path + std::string(kFormatFile)) && !exists(path + std::string(kCreatingFile))) {
     auto entry = foreign_entry(path);
     if (!entry) return pass(std::move(entry));
@@ -135,17 +138,13 @@ Result<void> DataDirectory::lock() {
   return {};
 }
 
-Result<void> DataDirectory::check_format() {
-  const std::string path = path_ + std::string(kFormatFile);
-  if (!exists(path)) {
-    fresh_ = true;
-    return {};
-  }
+Result<std::uint32_t> stored_format(const std::string& directory) {
+  const std::string path = directory + std::string(kFormatFile);
   std::ifstream file(path, std::ios::binary);
   std::string text(64, '\0');
   file.read(text.data(), static_cast<std::streamsize>(text.size()));
   text.resize(static_cast<std::size_t>(file.gcount()));
-  int version = 0;
+  std::uint32_t version = 0;
   const char* const begin = text.data() + kFormatPrefix.size();
   const char* const end = text.data() + text.size();
   const bool ours = text.starts_with(kFormatPrefix);
@@ -155,30 +154,32 @@ Result<void> DataDirectory::check_format() {
                                    " does not name a version of kinfs: this is not a kinfs data directory, or its "
                                    "FORMAT file is damaged. Nothing was changed; name another directory");
   }
-  if (version > version_ && version <= newest_) version_ = version;
-  older_ = version >= oldest_ && version < version_;
-  if (older_ || version == version_) return {};
+  if (version >= kOldestFormat && version <= kFormat) return version;
   return fail(Errc::kFormat,
-              fmt::format("{} was written in format {}, this kinfsd knows format {}. Nothing was changed; use a kinfsd "
+              fmt::format("{} was written in format {}, this kinfs knows format {}. Nothing was changed; use a kinfs "
                           "{} that knows it, or another directory",
-                          path_, version, newest_, version > version_ ? "new enough" : "old enough"));
+                          directory, version, kFormat, version > kFormat ? "new enough" : "old enough"));
 }
 
-Result<void> DataDirectory::raise_format(int version) {
-  older_ |= version_ < version;
-  version_ = std::max(version_, version);
-  return commit();
+Result<void> DataDirectory::check_format() {
+  fresh_ = !exists(path_ + std::string(kFormatFile));
+  if (fresh_) return {};
+  const auto format = stored_format(path_);
+  if (!format) return tl::unexpected(format.error());
+  if (*format == kFormat) return {};
+  // One digit changes in place, so a crash leaves either number, and a full disk needs no room.
+  static_assert(kFormat < 10);
+  return write_file_synced(path_ + std::string(kFormatFile), format_line(), /*flags=*/0);
 }
 
 Result<void> DataDirectory::commit() {
-  if (!fresh_ && !older_) return {};
+  if (!fresh_) return {};
   const std::string path = path_ + std::string(kFormatFile);
-  const std::string text = fmt::format("{}{}\n", kFormatPrefix, version_);
-  if (auto ok = write_file_synced(path + ".new", text); !ok) return ok;
+  if (auto ok = write_file_synced(path + ".new", format_line()); !ok) return ok;
   if (::rename((path + ".new").c_str(), path.c_str()) != 0) return errno_error("cannot rename to", path, errno);
   if (auto ok = sync_directory(path_); !ok) return ok;
   ::unlink((path_ + std::string(kCreatingFile)).c_str());
-  fresh_ = older_ = false;
+  fresh_ = false;
   return {};
 }
 

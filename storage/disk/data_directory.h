@@ -1,6 +1,7 @@
 // Checks that a data directory belongs to kinfs, has the right version, and is free. See rocks_store.h.
 #pragma once
 
+#include <cstdint>
 #include <string>
 
 #include "storage/base/descriptor.h"
@@ -25,32 +26,32 @@ Result<void> allow_founding(const std::string& path);
 /// there is none, or no directory. Fails with kIo or kAccess if the directory cannot be read.
 Result<std::string> foreign_entry(const std::string& path);
 
+/// Returns the number in the file FORMAT of `directory`, and changes nothing. Fails with kFormat unless this
+/// release opens that format.
+Result<std::uint32_t> stored_format(const std::string& directory);
+
 /// A locked data directory. The lock ends with the object.
 class DataDirectory {
  public:
-  /// Locks the directory and checks its format. A foreign directory stays as it was, to the byte. A directory of an
-  /// older format, down to `oldest_format`, gets the new format at commit(). A later one, up to `newest_format`, stays.
-  static Result<DataDirectory> claim(const std::string& path, int format_version, int oldest_format, int newest_format);
+  /// Locks the directory and checks its format. A foreign directory stays as it was, to the byte. One of an earlier
+  /// format has kFormat on disk when this returns, so no earlier release opens what is written afterwards.
+  static Result<DataDirectory> claim(const std::string& path);
 
   /// Whether the directory is new and commit() has not been called: the contents are incomplete, and may be made
   /// anew.
   bool fresh() const { return fresh_; }
-  /// Marks the contents as complete, on disk. Call it before writing anything that an older format does not have.
+  /// Marks the contents of a new directory as complete, on disk.
   Result<void> commit();
-  /// Gives the directory at least that format, on disk. Releases that do not know it refuse the directory from then on.
-  Result<void> raise_format(int version);
   const std::string& path() const { return path_; }
 
  private:
-  DataDirectory(std::string path, int version, int oldest, int newest)
-      : path_(std::move(path)), version_(version), oldest_(oldest), newest_(newest) {}
+  explicit DataDirectory(std::string path) : path_(std::move(path)) {}
   Result<void> lock();
   Result<void> check_format();
 
   std::string path_;
-  int version_, oldest_, newest_;
   Descriptor lock_;
-  bool fresh_ = false, older_ = false;
+  bool fresh_ = false;
 };
 
 /// Whether the file system of `folder` is known to have no holes, so that erased blocks keep their space. Writes a

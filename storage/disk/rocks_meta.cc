@@ -5,8 +5,8 @@
 namespace kinfs {
 namespace {
 
-// More keys in kMeta. Earlier releases read kMetaKey alone, and refuse new fields in their records.
-constexpr ByteView kContactsKey = "contacts", kLevelWordsKey = "levels";
+// More keys in kMeta, beside kMetaKey.
+constexpr ByteView kContactsKey = "contacts";
 constexpr ByteView kDatesSumKey = "dates-sum";
 
 }  // namespace
@@ -19,7 +19,6 @@ Result<std::optional<NodeMeta>> read_meta(const ReadMetaKey& read) {
   if (!meta) return pass(std::move(meta));
   const auto contacts = read(kContactsKey).value_or(std::nullopt);
   meta->contacts = decode_contacts(contacts.value_or(Bytes()), meta->boot);
-  meta->level_words = decode_level_words(read(kLevelWordsKey).value_or(std::nullopt).value_or(Bytes()));
   const auto dates = read(kDatesKey).value_or(std::nullopt);
   meta->dates = decode_dot_dates(dates.value_or(Bytes())).value_or(DotDates());  // gossip brings them again
   return std::move(*meta);
@@ -29,7 +28,6 @@ void write_meta(const NodeMeta& meta, const ReadMetaKey& read, rocksdb::ColumnFa
                 rocksdb::WriteBatch& out) {
   out.Put(family, slice(kMetaKey), encode_meta(meta));
   out.Put(family, slice(kContactsKey), encode_contacts(meta.contacts, meta.boot));
-  out.Put(family, slice(kLevelWordsKey), encode_level_words(meta.level_words));
   // The dates may be many, and seldom change.
   const auto sum = std::to_string(meta.dates.sum());
   if (read(kDatesSumKey).value_or(Bytes()).value_or("0") != sum) {

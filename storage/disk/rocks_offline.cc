@@ -1,4 +1,5 @@
 #include "storage/disk/rocks_offline.h"
+#include "storage/disk/data_directory.h"
 
 #include <fcntl.h>
 #include <fmt/format.h>
@@ -24,16 +25,12 @@ Result<void> check_offline_format(const std::string& path) {
   if (::access(file.c_str(), R_OK) != 0 && errno == EACCES) {
     return fail(Errc::kAccess, fmt::format("cannot read {}: Permission denied; run this as root", path));
   }
-  const auto text = read_whole_file(file, 64);
-  if (!text) {
+  if (!read_whole_file(file, 64)) {
     return fail(Errc::kFormat, fmt::format("{} is not a data directory of kinfs: it has no readable file FORMAT. The "
                                            "usual ones are /var/lib/kinfs and ~/.local/share/kinfs",
                                            path));
   }
-  for (int format = RocksStore::kOldestFormat; format <= RocksStore::kMarkFormat; ++format) {
-    if (*text == fmt::format("kinfs data {}\n", format)) return {};
-  }
-  return fail(Errc::kFormat, file + " names an unknown format; use the version of kinfs that wrote it, or a later one");
+  return stored_format(path).map([](std::uint32_t /*format*/) {});
 }
 
 std::pair<Row, Trust> decode_found_row(ByteView value, Trust trust) {

@@ -15,7 +15,7 @@
 
 namespace kinfs {
 
-/// Column families. The default one holds the past: earlier releases open it too, and leave it alone.
+/// Column families. The default one holds the past.
 enum Family : std::size_t { kRows, kStats, kHints, kBlocks, kMeta, kRefs, kSums, kFamilies };
 
 /// The key of the node's record in kMeta.

@@ -13,7 +13,7 @@ Bytes key_of_sums(const BlockKey& key) { return Bytes(RocksPageSums::kPrefix).ap
 
 std::optional<PageSums> RocksPageSums::read(const BlockKey& key) const {
   Bytes value;
-  if (!has_records_ || !db_.Get({}, past_, key_of_sums(key), &value).ok()) return std::nullopt;
+  if (!db_.Get({}, past_, key_of_sums(key), &value).ok()) return std::nullopt;
   return PageSums::decode(value);
 }
 
@@ -39,12 +39,10 @@ std::optional<PageSums> RocksPageSums::find(const BlockKey& key) {
 
 void RocksPageSums::put(rocksdb::WriteBatch& out, const BlockKey& key, const PageSums& sums) {
   remember(key.hash, sums);
-  if (has_records_ && sums.size() >= kLeastBytes) out.Put(past_, key_of_sums(key), sums.encode());
+  if (sums.size() >= kLeastBytes) out.Put(past_, key_of_sums(key), sums.encode());
 }
 
-void RocksPageSums::erase(rocksdb::WriteBatch& out, const BlockKey& key) const {
-  if (has_records_) out.Delete(past_, key_of_sums(key));
-}
+void RocksPageSums::erase(rocksdb::WriteBatch& out, const BlockKey& key) const { out.Delete(past_, key_of_sums(key)); }
 
 void RocksPageSums::note(const BlockKey& key, PageSums sums) {
   constexpr std::size_t kMostLearned = 4096;  // the next scrub finds the others again
@@ -54,13 +52,13 @@ void RocksPageSums::note(const BlockKey& key, PageSums sums) {
 
 void RocksPageSums::patched(const BlockKey& base, const BlockKey& key, PageSums sums) {
   remember(key.hash, sums);
-  if (!has_records_ || sums.size() < kLeastBytes) return;
+  if (sums.size() < kLeastBytes) return;
   if (const std::lock_guard lock(mutex_); !learned_.empty()) learned_.erase(base);
   note(key, std::move(sums));
 }
 
 void RocksPageSums::learn(const BlockKey& key, ByteView block) {
-  if (!has_records_ || block.size() < kLeastBytes) return;
+  if (block.size() < kLeastBytes) return;
   auto sums = PageSums::of(block);
   if (const auto stored = read(key); !stored || stored->encode() != sums.encode()) note(key, std::move(sums));
 }

@@ -1,6 +1,6 @@
 // Keeps the sums of the pages (model/page_sums.h) of the blocks that have matched their hash.
 //
-// From FormatLevel::kCopies on they lie in the family of the past, under "y" and the key of their block: 260 bytes for
+// They lie in the family of the past, under "y" and the key of their block: 260 bytes for
 // a block of 256 KiB. Older blocks get them at their first read, or from the scrub. A lost record costs one SHA-256.
 // The memory has those of the last 4 to 8 GiB of blocks, in 12 MiB at most.
 //
@@ -25,8 +25,6 @@ class RocksPageSums {
   static constexpr std::size_t kLeastBytes = 16 << 10;
 
   RocksPageSums(rocksdb::DB& db, rocksdb::ColumnFamilyHandle* past) : db_(db), past_(past) {}
-  /// Says whether the format level lets sums be stored.
-  void allow_records(bool is_allowed) { has_records_ = is_allowed; }
 
   std::optional<PageSums> find(const BlockKey& key);
   /// Call these two for the batch that puts or erases the block's entry in the index.
@@ -50,7 +48,6 @@ class RocksPageSums {
 
   rocksdb::DB& db_;
   rocksdb::ColumnFamilyHandle* const past_;
-  std::atomic<bool> has_records_ = false;
   std::mutex mutex_;  // guards all below
   std::map<Digest256, PageSums> newer_, older_;
   std::map<BlockKey, PageSums> learned_;

@@ -1,6 +1,6 @@
 // The references to trees of blocks (TreeRef) in the database.
 //
-// TreeRef::born lies apart, in the family of the node's record: earlier releases refuse a new field in a reference.
+// TreeRef::born lies apart, in the family of the node's record.
 //
 // Threading: any.
 #pragma once

@@ -268,7 +268,7 @@ Result<Salvaged> write_new_database(const std::string& path, const std::function
 
 Result<Salvaged> RocksStore::salvage(const std::string& path, const std::function<void()>& goes_on,
                                      const SalvageOptions& options) {
-  auto directory = DataDirectory::claim(path, kFormatVersion, kOldestFormat, kMarkFormat);
+  auto directory = DataDirectory::claim(path);
   if (!directory) return pass(std::move(directory));
   finish_replacing(path);
   auto done = write_new_database(path, goes_on, options);

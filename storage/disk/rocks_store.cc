@@ -114,7 +114,6 @@ class Rocks : public Store {
   ReadMetaKey meta_reader() const { return std::bind_front(&Rocks::read, this, kMeta); }
   Result<std::optional<BlockLocation>> location_of(const BlockKey& key) const;
   Result<BlockLocation> find_block(const BlockKey& key) const;
-  void note_level(FormatLevel level);
   void write_failed(const rocksdb::Status& status);
   void flush();
   void shrink();
@@ -153,7 +152,6 @@ class Rocks : public Store {
   std::unique_ptr<RocksPatches> patches_;
   std::unique_ptr<RocksMarks> marks_;
   std::unique_ptr<RocksPast> past_table_;
-  bool keeps_marks_ = false;  // the format level allows it
   bool lacks_holes_ = false;
   std::unique_ptr<RocksPageSums> page_sums_;
   std::unique_ptr<RocksBlockReader> reader_;
@@ -240,17 +238,11 @@ Result<void> Rocks::start(bool cuts_synced_writes) {
   const auto record = meta().value_or(std::nullopt).value_or(NodeMeta{});
   index_ = std::make_unique<RocksIndex>(*db_, opened.families, record.boot);
   lacks_holes_ = lacks_holes(blocks_path);
-  note_level(record.level);
   shrinker_.emplace(RocksShrinker::Parts{*db_, opened.families, *guard_, ballast_, path(), [this] { flush(); },
                                          [mark] { mark->renew(); }});
   mark->renew();
   if (auto ok = mark_what_was_cut(); !ok) return ok;
   return directory_.commit().map([this] { ballast_.refill(); });
-}
-
-void Rocks::note_level(FormatLevel level) {
-  keeps_marks_ = level >= FormatLevel::kWriters;
-  page_sums_->allow_records(level >= FormatLevel::kCopies);
 }
 
 /// Updates the node's record after a log was cut: other hosts may rely on the lost batches.
@@ -579,7 +571,6 @@ Result<void> Rocks::apply(const Batch& batch) {
   if (auto ok = write(out, frees, sums, ends_checkpoint(batch)); !ok) return ok;
   if (is_in_reserve) shrinker_->charge(out.GetDataSize());
   hints_->note_hints(batch, changes);
-  if (batch.meta) note_level(batch.meta->level);
   to_free(freed);
   return {};
 }
@@ -656,7 +647,6 @@ Result<void> Rocks::put_patch(const BlockKey& key, const SharedBytes& patch, std
     pages = PageSums::of(*bytes);
   }
   if (auto ok = room_.take(path(), patch->size(), kBlockReserves); !ok) return ok;
-  if (auto ok = directory_.raise_format(RocksStore::kPatchFormat); !ok) return ok;
   at->put_at = put_at;
   if (auto ok = enter_block(out, key, *at, {}, is_marked_as_patch(parsed->size()) ? put_at : 0); !ok) return ok;
   SumChanges sums;
@@ -679,12 +669,9 @@ std::optional<BlockLocation> Rocks::borrow_place(const Digest256& hash, ByteView
 /// Adds the index entry `at` to `out`, with the marks of the hash and of `bytes` unless `put_at` is 0.
 Result<void> Rocks::enter_block(rocksdb::WriteBatch& out, const BlockKey& key, BlockLocation at, ByteView bytes,
                                 std::uint64_t put_at) {
-  at.first_put_at = keeps_marks_ ? put_at : 0;
+  at.first_put_at = put_at;
   at.anchors.clear();
-  if (at.first_put_at != 0) {
-    if (auto ok = directory_.raise_format(RocksStore::kMarkFormat); !ok) return ok;
-    at.anchors = outer_anchors(bytes);
-  }
+  if (at.first_put_at != 0) at.anchors = outer_anchors(bytes);
   if (at.patch == 0) index_->note_new(out, key);
   index_->put(out, key, at);
   RocksMarks::add(out, past_, key, at);
@@ -701,7 +688,7 @@ Result<void> Rocks::append_block(const BlockKey& key, ByteView bytes, const std:
     if (auto ok = resume(); !ok) return ok;
   }
   // Only its marks keep a borrowed place from being freed.
-  const auto borrowed = keeps_marks_ && put_at != 0 ? borrow_place(key.hash, bytes) : std::nullopt;
+  const auto borrowed = put_at != 0 ? borrow_place(key.hash, bytes) : std::nullopt;
   auto at = borrowed ? Result<BlockLocation>(*borrowed) : blocks_->append(bytes);
   if (!at) return pass(std::move(at));
   at->put_at = damaged && damaged->put_at == 0 ? 0 : put_at;
@@ -789,7 +776,7 @@ Result<std::uint64_t> Rocks::forget_lost_blocks() {
 }  // namespace
 
 Result<std::unique_ptr<Store>> RocksStore::open(const std::string& path, bool cuts_synced_writes) {
-  auto directory = DataDirectory::claim(path, kFormatVersion, kOldestFormat, kMarkFormat);
+  auto directory = DataDirectory::claim(path);
   if (!directory) return pass(std::move(directory));
   auto store = std::make_unique<Rocks>(std::move(*directory));
   if (auto ok = store->start(cuts_synced_writes); !ok) return pass(std::move(ok));

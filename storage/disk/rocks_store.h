@@ -44,11 +44,6 @@ struct SalvageOptions {
 
 class RocksStore {
  public:
-  static constexpr int kFormatVersion = 3;
-  static constexpr int kPatchFormat = 4;   // of a directory from its first patch on
-  static constexpr int kMarkFormat = 5;    // from its first block with marks on (rocks_marks.h)
-  static constexpr int kOldestFormat = 2;  // the oldest format that can be opened; its rows have no digests
-
   /// Opens the store, or makes one in an empty or absent directory. Deletes nothing, whatever it finds. Fails
   /// with kFormat if the directory is foreign or of another version, with kRefused if this or another process has
   /// it open, with kCorrupt if files are missing or damaged, and with kIo or kNoSpace if the operating system

@@ -63,7 +63,7 @@ class Reader {
   /// Whether Store::put_patch() would find that `patch` leads to the block `key`.
   virtual bool takes_patch(const BlockKey& key, ByteView patch, Checksum sum) const;
   /// Returns blocks that have `mark` and were first put before `before_at`: the latest first, at most kMostMarked.
-  /// Blocks have marks only if they came with an age, at format level 3 or later. See also is_marked_as_patch().
+  /// Blocks have marks only if they came with an age. See also is_marked_as_patch().
   virtual std::vector<MarkedBlock> marked(BlockMark /*mark*/, std::uint64_t /*before_at*/) const { return {}; }
   /// Whether the block is here, and safe after the next sync(). A block that an earlier process stored is read and
   /// checked, because a power cut may have taken its bytes.

@@ -29,7 +29,7 @@ struct ContactBook {
   bool operator==(const ContactBook&) const = default;
 };
 
-/// The book is stored apart from the node's record, which earlier releases must be able to read. `boot` is that of the
+/// The book is stored apart from the node's record. `boot` is that of the
 /// record (NodeMeta::boot).
 Bytes encode_contacts(const ContactBook& book, std::uint64_t boot);
 /// Returns a book that is not kept if the bytes cannot be read, or are of another `boot`: an earlier release has run

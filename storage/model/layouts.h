@@ -61,7 +61,7 @@ enum class PlacementRule : std::uint32_t {
   kFilesEverywhere = 3,  // the same, but each of any number of hosts keeps all rows of files, and a few own these
 };
 inline constexpr auto kLatestRule = PlacementRule::kFilesEverywhere;
-/// All releases that can be members know this one.
+/// The least rule of a cluster that hosts can join.
 inline constexpr auto kCommonRule = PlacementRule::kBoundedLoads;
 
 struct LayoutRecord {

@@ -86,7 +86,7 @@ Result<PageSums> PageSums::after(const BlockPatch& patch, const ReadRange& read)
 
 bool has_hash(ByteView block, const Digest256& hash, Checksum checksum) {
   if (checksum == Checksum{}) return sha256(block) == hash;
-  return PageSums::of(block).checksum(hash) == checksum || checksum_of(hash, block) == checksum;
+  return PageSums::of(block).checksum(hash) == checksum;
 }
 
 }  // namespace kinfs

@@ -37,8 +37,7 @@ class PageSums {
   /// fails if that does. Damage in these pages gives wrong sums, so compare the result with the writer's checksum.
   Result<PageSums> after(const BlockPatch& patch, const ReadRange& read) const;
 
-  /// The writer's checksum of the block with the SHA-256 `hash`, from FormatLevel::kCopies on. Unlike that of
-  /// checksum_of(), it can be verified without the unchanged pages.
+  /// The writer's checksum of the block with the SHA-256 `hash`. It can be verified without the unchanged pages.
   Checksum checksum(const Digest256& hash) const { return checksum_of(hash, bytes_); }
 
  private:

@@ -460,7 +460,6 @@ Bytes encode_meta(const NodeMeta& meta) {
   }
   if (meta.layouts.base.id.number != 0) to_proto(meta.layouts, *p.mutable_layouts());
   p.set_volumes(encode_volumes(meta.volumes));
-  p.set_format_level(number_of(meta.level));
   p.set_bans(encode_bans(meta.bans));
   return serialize(p);
 }
@@ -482,7 +481,6 @@ Result<NodeMeta> decode_meta(ByteView bytes) {
   if (p.floor_size() % kPartitions != 0 || p.floor_size() > 2 * kPartitions)
     return corrupt("a node's record has a part of its floors");
   for (const auto floor : p.floor()) meta.floors.push_back({floor});
-  meta.level = FormatLevel{p.format_level()};
   meta.horizon = {p.horizon()};
   meta.age_ms = p.age_ms();
   meta.incomplete = p.incomplete();

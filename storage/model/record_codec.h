@@ -55,7 +55,7 @@ Result<Version> decode_version(ByteView bytes);
 Bytes encode_context(const CausalContext& context);
 Result<CausalContext> decode_context(ByteView bytes);
 
-/// Without NodeMeta::contacts (model/contact.h) and NodeMeta::level_words (model/format_level.h).
+/// Without NodeMeta::contacts (model/contact.h).
 Bytes encode_meta(const NodeMeta& meta);
 Result<NodeMeta> decode_meta(ByteView bytes);
 
@@ -73,7 +73,7 @@ Result<BlockLocation> decode_location(ByteView bytes);
 /// 16 bytes.
 Bytes encode_stat(const PartitionStat& stat);
 Result<PartitionStat> decode_stat(ByteView bytes);
-/// Returns Version::name_made, also for a version of format level 0. Such a version changes a name if it removes the
+/// Returns Version::name_made, also for a version with a lineage. Such a version changes a name if it removes the
 /// file, has no ancestor, or came from another name: then its newest ancestor has an empty root.
 std::optional<Hlc> name_made_of(const Version& version);
 /// Returns the latest change of a name that `version` tells of: the version itself, or the making of its name.

@@ -10,7 +10,6 @@
 #include "storage/model/bans.h"
 #include "storage/model/contact.h"
 #include "storage/model/dot_dates.h"
-#include "storage/model/format_level.h"
 #include "storage/model/item_sum.h"
 #include "storage/model/key.h"
 #include "storage/model/layouts.h"
@@ -84,7 +83,7 @@ struct NodeMeta {
   std::vector<Member> members;         // empty: the configuration names them
   Layouts layouts;
   std::uint64_t counter_erased = 0;  // no erased row had a dot of this node at or above it
-  Bytes erased_in;          // a bit for each partition, the lowest of each byte first; earlier releases read it
+  Bytes erased_in;                   // a bit for each partition, the lowest of each byte first
   /// Each partition has a floor (cluster/core/upkeep/reaper.h), or none has. If there are twice as many, the first half
   /// is for keys, and the second for files.
   std::vector<Hlc> floors;
@@ -96,8 +95,6 @@ struct NodeMeta {
   Bytes incomplete;
   ContactBook contacts;
   Bans bans;  // see cluster/core/members/bans.h
-  FormatLevel level = FormatLevel::kLineages;
-  LevelWords level_words;
   DotDates dates;
   bool operator==(const NodeMeta&) const = default;
 };

@@ -1,7 +1,7 @@
 // Shards: the sets of rows that have one list of owners, one sum and one floor.
 //
 // A partition has two shards: its rows of files, and its rows of keys. Where both have the same keepers, hosts compare
-// and reap the whole partition as one shard, as releases up to 0.3.0 do. Blocks always go by whole partitions.
+// and reap the whole partition as one shard. Blocks always go by whole partitions.
 //
 // Messages and disks name a shard by its number: first the whole partitions, then those of files, then those of keys.
 //

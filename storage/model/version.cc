@@ -190,17 +190,6 @@ void add_version(Row& row, Version version, const Dot& dot, std::uint64_t dot_af
   set_latest(row, latest);
 }
 
-std::vector<Ancestor> extend_lineage(const Version& base, Bytes base_root) {
-  std::vector<Ancestor> out;
-  out.reserve(std::min(kMaxLineage, base.lineage.size() + 1));
-  out.push_back({base.event, base.hlc, std::move(base_root)});
-  for (const Ancestor& a : base.lineage) {
-    if (out.size() == kMaxLineage) break;
-    out.push_back(a);
-  }
-  return out;
-}
-
 bool has_dot_clash(const Row& row) {
   return std::adjacent_find(row.versions.begin(), row.versions.end(),
                             [](const Version& x, const Version& y) { return x.dot == y.dot; }) != row.versions.end();

@@ -39,7 +39,7 @@ struct Hlc {
 
 /// One write by one node. The counter is node-wide and never used twice, whatever happens to the node.
 struct Dot {
-  /// Added to the counter of an *undated* write, whose clock may be below a floor (format level 3). No floor applies to
+  /// Added to the counter of an *undated* write, whose clock may be below a floor. No floor applies to
   /// it until it has got a date (dot_dates.h). The mark is in the dot because contexts keep dots for good.
   static constexpr std::uint64_t kFirstUndated = kMaxSequenceNumber / 2;
 
@@ -87,10 +87,9 @@ struct Version {
   std::int64_t time_ns = 0;       // writer's wall clock, for people
   std::string host;               // writer's host name
   bool tombstone = false;         // a marker: the key was removed; `value` may say how
-  std::vector<Ancestor> lineage;  // newest first, at most kMaxLineage
+  std::vector<Ancestor> lineage;  // only read (fs/format/lineage.h); newest first, at most kMaxLineage
   Bytes value;
   std::optional<BlockTree> tree = {};  // the blocks that `value` refers to: they are kept while the version lives
-  // From format level 1 on, the file layer sets these two instead of the lineage.
   Bytes facts = {};                   // at most kMaxFactsBytes; only fs/format looks into them
   std::optional<Hlc> name_made = {};  // set if the version changes no name: when its name was made; 0: unknown
 
@@ -204,9 +203,6 @@ Row superseding(const Row& shown, const std::vector<Dot>& superseded);
 void add_version(Row& row, Version version, const Dot& dot, std::uint64_t dot_after, std::uint64_t event_after);
 /// Does the same, but vouches for no earlier number.
 void add_version(Row& row, Version version, const Dot& dot);
-
-/// Returns the lineage of a version written over `base`: `base`, then its ancestors, cut to kMaxLineage.
-std::vector<Ancestor> extend_lineage(const Version& base, Bytes base_root);
 
 /// Whether two versions with one dot have different digests. Such a clash is reported, never resolved by guessing.
 bool has_dot_clash(const Row& row);

@@ -31,7 +31,7 @@ struct Volume {
   crdt::Type type = crdt::Type::kSiblings;
   Said created;  // the earliest
   Said changed;  // the last change of the type or of `is_removed`; the latest counts
-  bool is_removed = false;  // from format level 3 on
+  bool is_removed = false;
   bool operator==(const Volume&) const = default;
 };
 

@@ -66,8 +66,7 @@ class Filler {
     Version version{.event = next_event(), .time_ns = now_ns_, .host = "filler", .value = std::move(value)};
     version.hlc.value = Hlc::from_ms(now_ns_ / 1'000'000).value + ++puts_;
     version.tree = entry != nullptr ? tree_of(*entry) : std::nullopt;
-    facts_.write({.kind = entry != nullptr ? Step::Kind::kWrite : Step::Kind::kNoName, .after = entry}, kLatestLevel,
-                 &version);
+    facts_.write({.kind = entry != nullptr ? Step::Kind::kWrite : Step::Kind::kNoName, .after = entry}, &version);
     const RowKey key{kVolumeHome, partition_key(folder), sort_key(name)};
     if (version.tree) batch_.put_refs.push_back({*version.tree, key});
     Row row;

@@ -19,7 +19,7 @@ class BansTest : public CoreTest {
     return answers.at(0);
   }
   /// Returns the answer to a ping of the honest host that has this sum and these bans.
-  Message ping(std::optional<std::uint64_t> sum, Bans bans) {
+  Message ping(std::uint64_t sum, Bans bans) {
     sent.clear();
     node->receive(Message{kHonest, kSelf, 7, node->layout(), 1000, {}, Ping{}, sum, std::move(bans)}, now);
     run();
@@ -77,8 +77,7 @@ TEST_F(BansTest, ABanHoldsWhileTheDiskIsFullAndIsSavedLater) {
 TEST_F(BansTest, MessagesCarryABanUntilTheReceiverHasItOnDisk) {
   start();
   (void)ban("host3");
-  auto told = ping(std::nullopt, {});
-  EXPECT_EQ(node->bans().at(0).unable, std::vector{kHonest});
+  auto told = ping(0, {});
   EXPECT_FALSE(ping(told.ban_sum, {}).bans.empty());
   EXPECT_EQ(node->bans().at(0).not_heard, std::vector{kHonest});
   told.bans.at(kStolen).heard.insert(kHonest);
@@ -86,6 +85,13 @@ TEST_F(BansTest, MessagesCarryABanUntilTheReceiverHasItOnDisk) {
   EXPECT_TRUE(node->bans().at(0).not_heard.empty());
   EXPECT_TRUE(ping(sum, {}).bans.empty());
   EXPECT_FALSE(ping(0, {}).bans.empty());  // its disk was emptied
+}
+
+TEST_F(BansTest, AHostOfAnotherFormatCannotHearOfThem) {
+  start();
+  (void)ban("host3");
+  node->receive({.from = kHonest, .to = kSelf, .ttl_ms = 1000, .format = 4}, now);
+  EXPECT_EQ(node->bans().at(0).unable, std::vector{kHonest});
 }
 
 TEST_F(BansTest, AStolenHostThatAMergeOfLayoutsLetsStayIsExcusedAgain) {

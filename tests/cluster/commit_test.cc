@@ -1,6 +1,7 @@
 // A small change travels as one message to each owner, and is confirmed after one sync.
 #include "core_fixture.h"
 #include "storage/model/block_patch.h"
+#include "storage/model/page_sums.h"
 
 namespace kinfs::cluster {
 namespace {
@@ -8,10 +9,9 @@ namespace {
 class CommitTest : public CoreTest {
  protected:
   void SetUp() override {
-    NodeMeta meta{.node = config.self, .cluster_id = config.cluster_id, .run = config.run, .level = kLatestLevel};
+    NodeMeta meta{.node = config.self, .cluster_id = config.cluster_id, .run = config.run};
     ASSERT_TRUE(disk.apply({.meta = meta}));
     config.leases = false;
-    config.reads = kLatestLevel;
     start();
     for (const auto peer : {NodeId{2}, NodeId{3}}) receive(peer, 0, Pong{});
     sent.clear();
@@ -19,15 +19,14 @@ class CommitTest : public CoreTest {
   }
   void receive(NodeId from, std::uint64_t id, Body body) {
     Message message{from, config.self, id, node->layout(), 1000, {}, std::move(body)};
-    message.level = kLatestLevel;
-    message.reads = {kLatestLevel, kLatestLevel};
     node->receive(std::move(message), now);
     run();
   }
   static BlockKey key_of(const Bytes& bytes) { return {VolumeId{2}, "file", 0, sha256(bytes)}; }
   void store_base() { ASSERT_TRUE(disk.put_block(key_of(base), share(base), 1)); }
   NewBlock patched() const {
-    return {key_of(changed), nullptr, make_patch(sha256(base), base, changed), checksum_of(sha256(changed), changed)};
+    return {key_of(changed), nullptr, make_patch(sha256(base), base, changed),
+            PageSums::of(changed).checksum(sha256(changed))};
   }
   Version with_tree() {
     auto out = version("entry");

@@ -325,24 +325,5 @@ TEST_F(ContactsTest, AnIdleClusterTakesNoInventories) {
   EXPECT_EQ(inventories, 0);
 }
 
-TEST_F(ContactsTest, BesideAnOlderReleaseAllMembersMustAnswer) {
-  stamps[kDesktop] = 0;
-  leave(kLaptop);
-  save("one");
-  save("two");
-  play();
-  EXPECT_TRUE(has("one"));
-  EXPECT_EQ(node->space().waits_for, std::vector{kLaptop});
-  EXPECT_EQ(node->space().older_member, kDesktop);
-  stamps[kDesktop] = 1;  // it is upgraded; the laptop may have learned of anything so far
-  play(70);
-  save("three");
-  save("four");
-  play();
-  EXPECT_TRUE(has("one"));
-  EXPECT_FALSE(has("three"));
-  EXPECT_TRUE(node->space().waits_for.empty());
-}
-
 }  // namespace
 }  // namespace kinfs::cluster

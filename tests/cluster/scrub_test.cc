@@ -68,10 +68,6 @@ TEST_F(ScrubTest, WhatIsDamagedIsWrittenAnew) {
 }
 
 TEST_F(ScrubTest, AnEqualBlockOfAnotherFileRepairsOne) {
-  Batch record;
-  record.meta = disk.meta().value().value_or(NodeMeta{});
-  record.meta->level = FormatLevel::kWriters;
-  ASSERT_TRUE(disk.apply(record));
   ASSERT_TRUE(disk.put_block({VolumeId{2}, "copy", 0, sha256("two")}, share("two"), 1));
   ASSERT_TRUE(disk.damage_block(key_of("two")));
   EXPECT_FALSE(asks());

@@ -27,16 +27,8 @@ TEST(Routes, AWithdrawnUrlIsNotUsedUntilItsHostNamesItAgain) {
       EXPECT_TRUE(uses_b_after(routes, R"({"url": "", "silent": true})"));
       EXPECT_FALSE(uses_b_after(routes, withdrawal));
       EXPECT_FALSE(uses_b_after(routes, R"({"url": "", "silent": true})"));
-      EXPECT_FALSE(uses_b_after(routes, R"({"url": "http://b"})"));
     }
   }
-}
-
-TEST(Routes, AUrlThatAnEarlierReleaseLeavesOutIsNotUsed) {
-  const Settings settings{{"http://a"}, "token", "kv"};
-  Routes routes(settings);
-  EXPECT_TRUE(uses_b_after(routes, R"({"url": "http://b"})"));
-  EXPECT_FALSE(uses_b_after(routes, R"({"url": ""})"));
 }
 
 }  // namespace

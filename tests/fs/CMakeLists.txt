@@ -1,6 +1,6 @@
 # The file layer over a ring that keeps its promises (fake_client.h): no kernel, no sockets, no threads.
 add_executable(fs_test fake_client.cc entry_test.cc file_time_test.cc place_test.cc siblings_test.cc
-               file_content_test.cc lock_table_test.cc lru_map_test.cc task_test.cc)
+               file_content_test.cc lock_table_test.cc lru_map_test.cc task_test.cc lineage_test.cc)
 target_link_libraries(fs_test PRIVATE kinfs_fs GTest::gtest GTest::gtest_main)
 gtest_discover_tests(fs_test PROPERTIES TIMEOUT 120)
 
@@ -21,12 +21,7 @@ foreach(part RANGE 2)
   set_tests_properties(filesystem_seeds_${part} PROPERTIES TIMEOUT ${seeds_timeout} PROCESSORS 4 LABELS unit
                        ENVIRONMENT "GTEST_TOTAL_SHARDS=3;GTEST_SHARD_INDEX=${part}")
 endforeach()
-add_test(NAME filesystem_at_level_0 COMMAND filesystem_test --gtest_brief=1
-                                            --gtest_filter=-All/Seeds*:LongApart.*:*Logs.*ALink*:*ComesBackAsANewOne)
-set_tests_properties(filesystem_at_level_0 PROPERTIES TIMEOUT 900 COST 50 PROCESSORS 4 LABELS unit
-                     ENVIRONMENT KINFS_TEST_LEVEL_0=1)
 
-# These need format level 2 or higher.
 add_executable(complete_files_test fake_client.cc holes_test.cc links_test.cc xattrs_test.cc coherence_test.cc
                link_races_test.cc lock_races_test.cc mender_races_test.cc change_races_test.cc branch_names_test.cc
                open_files_test.cc commits_test.cc)

@@ -9,7 +9,6 @@ namespace {
 class LongApart : public LateEdits {
  protected:
   void SetUp() override {
-    cluster.level = kLatestLevel;
     MUST(a.write("f", "old,"));
     later();
     cut(c);
@@ -52,13 +51,17 @@ TEST_F(LongApart, ADayOfSavesMergesWithAMoveAndAMode) {
   EXPECT_EQ(b.stat("g")->mode, 0600U);
 }
 
-TEST_F(LongApart, AFileOfLevelZeroKeepsItsIdentity) {
-  cluster.level = FormatLevel::kLineages;
+TEST_F(LongApart, AFileWithALineageKeepsItsIdentity) {
   for (int i = 0; i < 30; ++i) MUST(a.write("older", std::to_string(i)));
   heal();
+  cluster.rewrite([](Version& version) {
+    for (const auto& save : facts_of(version).recent) version.lineage.push_back({save.event, save.hlc, Bytes(32, 'r')});
+    version.facts.clear();
+    version.name_made.reset();
+  });
+  later();
   cut(c);
   chmod(a, "older", 0600);
-  cluster.level = kLatestLevel;
   MUST(a.mv("older", "g"));
   for (int i = 1; i <= 100; ++i) MUST(c.write("older", "save " + std::to_string(i)));
   heal();

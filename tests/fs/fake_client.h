@@ -35,9 +35,6 @@ class FakeCluster {
  public:
   explicit FakeCluster(std::size_t hosts) : replicas_(hosts) {}
 
-  /// The tests run once more with this variable set.
-  FormatLevel level = std::getenv("KINFS_TEST_LEVEL_0") != nullptr ? FormatLevel::kLineages : kLatestLevel;
-
   // --- pumping ---
   void answer_at_once(bool on) { at_once_ = on; }
   /// Carries out the oldest call; false when there is none.
@@ -64,6 +61,12 @@ class FakeCluster {
   void cut(std::size_t host) { replicas_.at(host).cut = true; }
   void lose_row(const RowKey& key) {
     for (auto& replica : replicas_) replica.rows.erase(key);
+  }
+  /// Changes each stored version in place, as if it had been written so.
+  void rewrite(const std::function<void(Version&)>& change) {
+    for (auto& replica : replicas_) {
+      for (auto& [key, row] : replica.rows) std::ranges::for_each(row.versions, change);
+    }
   }
   /// All but the host `but`, which stays as it is.
   void heal(std::optional<std::size_t> but = std::nullopt);
@@ -156,7 +159,6 @@ class FakeClient : public Client {
 
   EventId next_event() override { return {client_, boot_, ++sequence_}; }
   Hlc next_hlc() override;
-  FormatLevel format_level() const override { return cluster_.level; }
   const std::string& host() const override { return host_; }
 
   /// The file of the last lock that this host took. Locks of two hosts exclude each other only on the same file.

@@ -71,7 +71,6 @@ TEST_F(Parts, ALaterChangeOfModeDoesNotOpenWhatWasClosedApart) {
 }
 
 TEST_F(Parts, ADirectoryStaysClosedUntilAChangeThatHasSeenItsClosing) {
-  cluster.level = kLatestLevel;
   MUST(a.mkdir("f"));
   for (std::uint32_t i = 0; i < 100; ++i) MUST(change(a, "f", {.mode = i % 2 == 0 ? 0700 : 0755}));
   later();
@@ -91,7 +90,6 @@ TEST_F(Parts, ADirectoryStaysClosedUntilAChangeThatHasSeenItsClosing) {
 }
 
 TEST_F(Parts, AChangeOfADirectorysGroupDoesNotBringItsOwnerBack) {
-  cluster.level = kLatestLevel;
   MUST(a.mkdir("f"));
   later();
   cut(c);

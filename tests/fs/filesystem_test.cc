@@ -615,7 +615,7 @@ TEST_F(Costs, AFolderAboveThatNobodyHasLookedAtIsOneLookForAllCreates) {
     EXPECT_FALSE(b.exists(path));
     MUST(b.create(path, true));
   }
-  EXPECT_EQ(cluster.calls.round_trips(), 3U * 2 + (cluster.level >= FormatLevel::kCopies ? 1 : 0));
+  EXPECT_EQ(cluster.calls.round_trips(), 3U * 2 + 1);
 }
 
 // As git does for each object. Another host may make the name right after that.

@@ -372,11 +372,6 @@ TEST_F(HardLinks, EditsStayWhenEachSideRemovesTheOtherName) {
   all_have({{"to/g", "one,a,"}});
 }
 
-TEST_F(HardLinks, AreRefusedUntilAllHostsAreUpgraded) {
-  cluster.level = FormatLevel::kFacts;
-  EXPECT_EQ(ln(a, "f", "g").error().code, Errc::kNotPermitted);
-}
-
 TEST_F(HardLinks, AnEditFollowsItsFileThroughExchanges) {
   MUST(a.write("g", "two,"));
   MUST(a.write("to/h", "three,"));

@@ -1,5 +1,4 @@
 // The ids and the rules of local folders, and the volume to which each request goes.
-#include "fs/control/older_calls.h"
 #include "fs/local/routing_client.h"
 #include "mender_host.h"
 #include "mount_fixture.h"
@@ -29,7 +28,7 @@ TEST(LocalRules, OnlyOldWithdrawalsAreForgotten) {
   EXPECT_EQ(rules.all(), (std::vector<LocalRule>{{"1"}, {"2"}}));
 }
 
-TEST(LocalRules, OnlyAPatternOfOneHostHasTheFieldsOfLevel4) {
+TEST(LocalRules, OnlyAPatternOfOneHostHasTheFieldsOfAHost) {
   const auto bytes_of = [](const LocalRule& rule) {
     DirectoryAttributes attributes;
     attributes.local_rules.set(rule, true, {});
@@ -80,8 +79,6 @@ TEST_F(Local, TheNearestPatternCountsAndNoneReachesIntoARepository) {
   EXPECT_EQ(made(b, "p/p/.git"), Kind::kShared);
   EXPECT_EQ(made(b, "p/.kinfs-copy.b"), Kind::kShared);
   for (const auto* bad : {"", "!", "/", "a//b", "../a", "a\\"}) REFUSED(set(a, "", pattern(bad)), Errc::kInvalid);
-  cluster.level = FormatLevel::kComplete;
-  REFUSED(set(a, "", pattern("x*")), Errc::kRefused);
 }
 
 TEST_F(Local, APatternOfOneHostLeavesTheFoldersOfOthersAlone) {
@@ -102,8 +99,6 @@ TEST_F(Local, APatternOfOneHostLeavesTheFoldersOfOthersAlone) {
   MUST(set(b, "", own, false));
   later();
   EXPECT_EQ(made(a, "later"), Kind::kShared);
-  cluster.level = FormatLevel::kWriters;
-  REFUSED(set(a, "", own), Errc::kRefused);
 }
 
 /// Host a ignores d, and has a file in p/d. Without a RoutingClient, that file stands in for the row of the holders.
@@ -256,18 +251,6 @@ TEST_F(OwnFolder, ComesBackForItsHostAlone) {
   expect_apart("p/d", "p/d");
 }
 
-TEST_F(OwnFolder, BringsItsParentBackForAllBelowLevel4AndIsNoObstacleAbove) {
-  MUST(a.mkdir("p/q"));
-  fill(a, "p/q/d", "secret");
-  cluster.level = FormatLevel::kWriters;
-  MUST(b.rmdir("p/q"));
-  mend();
-  EXPECT_EQ(b.ls("p"), Names{"q"});
-  MUST(b.rmdir("p"));
-  mend();
-  agree({"p"});
-}
-
 TEST_F(Local, AFolderOfAllHostsIsShownToAllBelowThePatternOfOne) {
   MUST(a.mkdir("p"));
   MUST(set(a, "", {"build", true}));
@@ -278,13 +261,13 @@ TEST_F(Local, AFolderOfAllHostsIsShownToAllBelowThePatternOfOne) {
 }
 
 TEST_F(Local, AnOlderPatternBecomesDeliberateWhenItIsSetAgain) {
-  for (const auto level : {FormatLevel::kWriters, FormatLevel::kCopies}) {
-    cluster.level = level;
-    MUST(set(a, "", pattern("*")));
-    const auto rules = cluster.wait(b.fs.local_folders().describe(kRootNode)).value().rules;
-    ASSERT_EQ(rules.size(), 1U);
-    EXPECT_EQ(rules.front().is_deliberate, level == FormatLevel::kCopies);
-  }
+  const auto is_deliberate = [&] {
+    return cluster.wait(b.fs.local_folders().describe(kRootNode)).value().rules.at(0).is_deliberate;
+  };
+  MUST(cluster.wait(a.fs.setattr(kRootNode, {.local_rules = {{pattern("*"), true}}}, 0, a.caller)));
+  EXPECT_FALSE(is_deliberate());
+  MUST(set(a, "", pattern("*")));
+  EXPECT_TRUE(is_deliberate());
 }
 
 TEST_F(Local, OnlyASmallFolderOfThisMountBecomesLocalByARename) {
@@ -318,7 +301,7 @@ TEST_F(Local, RulesMergeAcrossACut) {
   EXPECT_EQ(made(b, "two"), Kind::kTop);
 }
 
-TEST_F(Local, ARuleNeedsTheOwnerAGoodNameAndTheLevel) {
+TEST_F(Local, ARuleNeedsTheOwnerAndAGoodName) {
   a.caller.uid = 77;
   MUST(a.mkdir("mine"));
   REFUSED(set(a, "", {"mine", true}, true, 77), Errc::kAccess);
@@ -327,14 +310,6 @@ TEST_F(Local, ARuleNeedsTheOwnerAGoodNameAndTheLevel) {
   for (const auto* bad : {"", "..", "a/b"}) REFUSED(set(a, "", {bad, true}), Errc::kInvalid);
   for (std::size_t i = 1; i < LocalRules::kMostNames; ++i) MUST(set(a, "", {std::to_string(i)}));
   REFUSED(set(a, "", {"more"}), Errc::kTooLarge);
-  cluster.level = FormatLevel{1};
-  REFUSED(set(a, "mine", {"x"}), Errc::kRefused);
-}
-
-TEST_F(Local, MalformedControlsAreRefused) {
-  for (const auto& bad : {Bytes(), Bytes(99, '+'), Bytes("+\0\0", 3), Bytes("x\0Rd\0\0", 6)}) {
-    REFUSED(cluster.wait(answer_older_call(bad, nullptr)), Errc::kInvalid);
-  }
 }
 
 TEST_F(Local, ContentsGoToTheLocalVolumeAlone) {

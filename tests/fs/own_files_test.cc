@@ -328,11 +328,6 @@ TEST_F(OwnFiles, ASuccessorWithTheSameNameFindsThem) {
   EXPECT_EQ(view_of(row(), ".env", b.client.host(), a.client.host_id()).plain()->entry.content, "of a");
 }
 
-TEST_F(OwnFiles, TheyNeedFormatLevel4) {
-  cluster.level = FormatLevel::kWriters;
-  REFUSED(rule(a, true, "p"), Errc::kRefused);
-}
-
 TEST(OwnFileRows, SixtyFourHostsFitIntoOne) {
   constexpr std::size_t kHosts = 64;
   FakeCluster cluster(kHosts);

@@ -186,7 +186,7 @@ TEST_F(PrivateFolders, TheLaterChangeOfOneFolderWinsUnlessItUndoesAClosing) {
   set(a, "d", kClosed);
   set(c, "d", {1000, 100, 0755});
   heal();
-  EXPECT_EQ(rights_of("d").mode, cluster.level >= FormatLevel::kWriters ? 0700U : 0755U);
+  EXPECT_EQ(rights_of("d").mode, 0700U);
 }
 
 TEST_F(PrivateFolders, LateFilesOfARemovedPrivateFolderMeetOnlyAFolderWithItsRights) {

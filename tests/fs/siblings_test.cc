@@ -9,6 +9,7 @@
 #include <set>
 
 #include "fs/merge/plain_name.h"
+#include "old_rows.h"
 
 namespace kinfs::fs::test {
 namespace {
@@ -136,7 +137,7 @@ struct History {
     v.host = "host" + std::to_string(n);
     v.tombstone = tombstone;
     v.value = std::move(value);
-    if (base != nullptr) v.lineage = extend_lineage(*base, "");
+    if (base != nullptr) v.lineage = old_rows::extend_lineage(*base, "");
     return v;
   }
   Version add(std::uint64_t n, const Entry& e, const Version* base = nullptr) {

@@ -424,29 +424,6 @@ TEST_F(UnseenLogs, KeepTheirDatabaseFromAProgramThatSavesWhatItReadBefore) {
   expect_write_makes_sibling(busy);
 }
 
-TEST_F(UnseenLogs, KeepTheirDatabaseAfterAChangeOfTheModeDuringAnUpgrade) {
-  cluster.level = FormatLevel::kComplete;
-  const auto busy = begin();
-  later();
-  change_mode();
-  expect_write_makes_sibling(busy);
-}
-
-TEST_F(UnseenLogs, GetNoSiblingFromAChangeOfTheMode) {
-  for (const auto level : {FormatLevel::kComplete, kLatestLevel}) {
-    cluster.level = level;
-    const auto busy = begin();
-    later();
-    change_mode();
-    close(busy);
-    MUST(c.close(file));
-    EXPECT_EQ(texts(), Texts{"base+a"});
-    MUST(c.rm("db"));
-    MUST(c.write("db", "base"));
-    later();
-  }
-}
-
 TEST(OlderReads, DoNotKnowALaterLogOfAnotherMount) {
   const Save made{{ClientId{1}, 1, 1}, 1, Hlc{1}}, commit{{ClientId{2}, 1, 1}, 1, Hlc{2}};
   const ClientBoot own{ClientId{3}, 1};

@@ -90,8 +90,6 @@ TEST_F(Extended, BadCallsAreRefused) {
   EXPECT_EQ(set(a, "f", "user.2", Bytes(64 << 10, 'x')).error().code, Errc::kNoSpace);
   EXPECT_EQ(set(a, "f", "other.name", "").error().code, Errc::kUnsupported);
   EXPECT_EQ(set(a, "f", kAccessAcl, some_acl().substr(0, 20)).error().code, Errc::kInvalid);
-  cluster.level = FormatLevel::kFacts;
-  EXPECT_EQ(set(a, "f", "user.3", "").error().code, Errc::kUnsupported);
 }
 
 }  // namespace

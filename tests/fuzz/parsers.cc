@@ -14,7 +14,6 @@
 #include "daemon/cli/setup/pasted_code.h"
 #include "daemon/serve/http/contexts.h"
 #include "daemon/serve/http/key_call.h"
-#include "fs/control/older_calls.h"
 #include "fs/format/acl.h"
 #include "fs/format/facts.h"
 #include "fs/format/place.h"
@@ -86,7 +85,7 @@ void records(const Bytes& input) {
   read_twice(input, decode_context, encode_context);
   read_twice(input, parse_block_key, block_key_bytes);
   read_with(input, parse_row_key, decode_meta, decode_layouts, decode_location, decode_stat, decode_volumes,
-            decode_bans, decode_level_words, stored_digest);
+            decode_bans, stored_digest);
   (void)decode_contacts(input, 1);
   (void)decode_tree_ref(kVolumeHome, input);
   for (const auto type : {crdt::Type::kCounter, crdt::Type::kSet}) (void)crdt::decode(type, input);
@@ -109,11 +108,10 @@ void controls(const Bytes& input) {
   read_with(input, fs::unpack<fs::PastQuestion>, fs::unpack<std::vector<fs::PastVersion>>, fs::unpack<fs::Forgetting>);
   const auto serve = [](auto /*request*/) -> Task<Result<settle::Answer>> { co_return settle::Answer(); };
   fs::ControlChannel channel;
-  for (const std::size_t size : {8192, 16'000}) {
+  for (const std::size_t size : {16'000}) {
     auto call = input;
     call.resize(size);
     const auto check = [size](const Result<Bytes>& answer) { require(!answer || answer->size() <= size); };
-    spawn(fs::answer_older_call(call, serve), check);
     spawn(channel.exchange(1, 0, call, serve), check);
   }
 }

@@ -102,23 +102,32 @@ TEST(Codec, TheHopReplacesThePatience) {
   EXPECT_TRUE(std::holds_alternative<Ping>(received->value.body));
 }
 
-// Bytes of protocol version 2. These never change: a program of any later release must read them.
-TEST(Codec, GoldenBytesOfVersion2) {
+// All releases must find the format and the hosts in these bytes, and the words of an error.
+TEST(Codec, GoldenBytes) {
   const Message ping{NodeId{0x0102030405060708u}, NodeId{0x1112131415161718u}, 300, {2, 0xabcdu}, 750, Hlc{5}, Ping{}};
   EXPECT_EQ(to_hex(encode(ping).header),
             "08021108070605040302011918171615141312112"
             "0ac02280231cdab000000000000390500000000000000"
-            "6dee020000820100");
-  const Message read{NodeId{1}, NodeId{2}, 7, {}, 1000, {}, ReadRow{{VolumeId{1}, "dir", "name"}, {}, false}};
-  EXPECT_EQ(to_hex(encode(read).header),
-            "080211010000000000000019020000000000000020076de80300009a010d08011203646972"
-            "1a046e616d65");
-  const ClientFrame block{9, 0, Hlc{1}, Answer{BlockFound{share("abc")}}};
-  EXPECT_EQ(to_hex(encode(block).header), "0802200939010000000000000040038a01023200");
+            "4806500658066dee020000820100");
   const ClientFrame error{9, 0, {}, Answer{Error{Errc::kUnavailable, "no"}}};
-  EXPECT_EQ(to_hex(encode(error).header), "080220098a01080a06080b12026e6f");
+  EXPECT_EQ(to_hex(encode(error).header), "0802200960068a01080a06080b12026e6f");
   const auto hop = encode_hop({1, 2, 3});
   EXPECT_EQ(to_hex({hop.data(), hop.size()}), "6d03000000710100000000000000790200000000000000");
+}
+
+TEST(Codec, AMessageOfAnEarlierFormatTellsOnlyItsHosts) {
+  const auto* read = "080211010000000000000019020000000000000020076de80300009a010d080112036469721a046e616d65";
+  const auto message = decode_message(from_hex(read).value(), nullptr).value();
+  EXPECT_EQ(std::tuple(message.from, message.to, message.format), std::tuple(NodeId{1}, NodeId{2}, 0U));
+  EXPECT_TRUE(std::holds_alternative<Ping>(message.body));
+}
+
+TEST(Codec, AnAnswerOfAnEarlierFormatNamesTheWayOut) {
+  const auto frame = decode_client_frame(from_hex("0802200939010000000000000040038a01023200").value(), share("abc"));
+  const auto error = std::get<Error>(std::get<Answer>(frame.value().body));
+  EXPECT_EQ(frame->id, 9U);
+  EXPECT_EQ(error.code, Errc::kFormat);
+  EXPECT_TRUE(error.text.ends_with(kFinishUpgrade));
 }
 
 TEST(Codec, AnotherVersionIsNamed) {

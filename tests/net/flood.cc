@@ -253,7 +253,7 @@ std::unique_ptr<Way> Flood::open() {
 /// Waits for the one answer.
 Answer Flood::ask(Way& way, Request what) {
   const auto id = next_id_++;
-  way.send({id, kTtlMs, {}, std::move(what), kLatestLevel});
+  way.send({id, kTtlMs, {}, std::move(what)});
   for (const auto until = EventLoop::mono_ms() + kTtlMs; EventLoop::mono_ms() < until;) {
     for (auto& frame : way.receive()) {
       if (frame.id == id) return std::get<Answer>(std::move(frame.body));
@@ -294,7 +294,7 @@ Flood::Outcome Flood::burst() {
     bool idle = true;
     for (int turn = 0; turn < 256 && sent_ms.size() < o_.count && way.can_send(); ++turn) {
       sent_ms.push_back(EventLoop::mono_ms());
-      way.send({sent_ms.size(), kTtlMs, {}, put(sent_ms.size() - 1), kLatestLevel});
+      way.send({sent_ms.size(), kTtlMs, {}, put(sent_ms.size() - 1)});
       idle = false;
     }
     for (auto& frame : way.receive()) {
@@ -314,7 +314,7 @@ std::size_t Flood::missing(const std::vector<std::size_t>& numbers) {
   std::size_t found = 0, asked = 0, answered = 0;
   while (answered < numbers.size() && !way.closed) {
     while (asked < numbers.size() && asked - answered < kReadWindow && way.can_send()) {
-      way.send({asked, kTtlMs, {}, get(numbers[asked]), kLatestLevel});
+      way.send({asked, kTtlMs, {}, get(numbers[asked])});
       ++asked;
     }
     for (const auto& frame : way.receive()) {
@@ -348,7 +348,7 @@ int Flood::be_mute() {
   while (::poll(&in, 1, 0) == 0 && open_ways > 0) {
     for (const auto& way : ways) {
       for (int turn = 0; turn < 64 && sent < o_.count && way->can_send(); ++turn) {
-        way->send({++sent, kTtlMs, {}, request(sent), kLatestLevel});
+        way->send({++sent, kTtlMs, {}, request(sent)});
         progress_ms = EventLoop::mono_ms();
       }
     }

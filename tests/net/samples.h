@@ -68,7 +68,7 @@ inline std::vector<Request> sample_requests() {
       VolumesRequest{},
       VolumesRequest{VolumesRequest::Change::kSet, "notes", crdt::Type::kLww},
       HoldTreesRequest{VolumeId{1}, {{"file", 2, sha256("root")}, {"", 0, Digest256{}}}},
-      ChangesRequest{ClientId{7}, 1, false},
+      ChangesRequest{ClientId{7}, 1, true},
       ChangesRequest{ClientId{7}, 1ull << 60},
       LockCall{VolumeId{1}, "file", 7, 8, LockCall::Verb::kAwait, {{1, 2, true}, 3}, {{4, kFlockByte}}, {{{5, 6}, 9}}}};
 }
@@ -184,15 +184,15 @@ inline std::vector<Message> sample_messages() {
       Pong{},
       Pong{true, {}, 1ull << 40, true},
       Pong{false, {}, 0, false, 1'766'000'000'000},
-      Pong{false, {}, 0, false, 0, kLatestRule, 0, true, 42, 7},
+      Pong{false, {}, 0, false, 0, 3, true, 42, 7},
       Pong{false, {NodeId{7}, NodeId{0x1234567890abcdef}}},
       Gossip{{member, announced}, true},
       Gossip{},
       Gossip{{member}, false, sample_layouts()},
       Gossip{{member}, true, {}, {{NodeId{7}, Hlc{1ull << 50}}, {NodeId{8}, Hlc{}}}},
-      Gossip{{}, false, {}, {}, sample_volumes(), {}, {}, true, 77, sample_dates()},
+      Gossip{{}, false, {}, {}, sample_volumes(), {}, true, 77, sample_dates()},
       ReadRow{{VolumeId{1}, "dir", "name"}},
-      ReadRow{{VolumeId{1}, "dir", "name"}, Digest128{1, 2, 3}, false, true},
+      ReadRow{{VolumeId{1}, "dir", "name"}, Digest128{1, 2, 3}, true},
       ReadRowReply{sample_row(), sample_stat()},
       ReadRowReply{{}, sample_stat(), true},
       ReadRowReply{{}, {}, false, Hlc{9}},
@@ -337,7 +337,7 @@ struct Dump {
   std::string operator()(const HoldTreesRequest& v) const { return all(v.volume, v.trees); }
   std::string operator()(const TreesHeld& v) const { return all(v.for_ms); }
   std::string operator()(const ChangesRequest& v) const {
-    return all(static_cast<std::uint64_t>(v.client), v.after, v.wants_lease.has_value(), v.wants_lease.value_or(false));
+    return all(static_cast<std::uint64_t>(v.client), v.after, v.wants_lease);
   }
   std::string operator()(const LockRange& v) const { return all(v.first, v.last, v.is_exclusive); }
   std::string operator()(const LockWish& v) const { return all(v.range, v.ticket); }
@@ -372,20 +372,17 @@ struct Dump {
 
   std::string operator()(const Ping& v) const { return (v.from ? all(*v.from) : "ping") + all(v.rests); }
   std::string operator()(const Pong& v) const {
-    return all(v.full, v.grants_leases, v.reaches, v.owes, v.lacks, static_cast<std::uint64_t>(v.wall_ms),
-               static_cast<std::uint64_t>(v.rule), v.owes_you.value_or(~0ull), v.is_short_of_room, v.given_percent,
-               v.needs_stamp);
+    return all(v.full, v.grants_leases, v.reaches, v.owes, v.lacks, static_cast<std::uint64_t>(v.wall_ms), v.owes_you,
+               v.is_short_of_room, v.given_percent, v.needs_stamp);
   }
   std::string operator()(const Gossip& v) const {
     return all(v.members, v.reply, v.horizons, v.covers_all_floors, v.dates_sum, v.dates.sum()) +
            encode_layouts(v.layouts) + encode_volumes(v.volumes);
   }
   std::string operator()(const std::pair<NodeId, Hlc>& v) const { return all(v.first, v.second); }
-  std::string operator()(const ReadRow& v) const { return all(v.key, v.knows_lacks, v.to_restore); }
+  std::string operator()(const ReadRow& v) const { return all(v.key, v.to_restore); }
   std::string operator()(const ReadRowReply& v) const { return all(v.row, v.stat, v.same, v.floor, v.lacks); }
-  std::string operator()(const ReadPage& v) const {
-    return all(v.volume, v.partition_key, v.from, v.limit, v.knows_lacks);
-  }
+  std::string operator()(const ReadPage& v) const { return all(v.volume, v.partition_key, v.from, v.limit); }
   std::string operator()(const ReadPageReply& v) const {
     return all(v.page.rows, v.page.complete, v.stat, v.same, v.floor, v.lacks);
   }

@@ -8,7 +8,7 @@ add_library(kinfs_simulation STATIC
             world.cc describe.cc history.cc workload.cc recovery.cc scenario.cc enemy.cc mount.cc process.cc
             file_workload.cc branch_checker.cc document_workload.cc
             writer_workload.cc
-            theft_checker.cc world_disks.cc upgrader.cc
+            theft_checker.cc world_disks.cc
             ledger.cc mount_bugs.cc day_model.cc day_workload.cc link_workload.cc lock_workload.cc
             lease_workload.cc mutex_workload.cc mixed_workload.cc mixed_programs.cc reach.cc
             mixed_rivals.cc local_host.cc album.cc costs.cc year.cc start_checker.cc)
@@ -158,10 +158,9 @@ set(bugs ack-before-save half-batch prefix-supersede retry-is-new-event same-uns
 random_runs(seeds SEEDS 1..400 SEARCH 1..100 MORE_BUGS ${bugs})
 random_runs(files --files SEEDS 1..50 MORE_SEEDS 51..100 SEARCH 1..800
             BUGS leave-late-edits leave-late-files leave-loops leave-old-names forget-writers deny-done
-                 raise-without-absent raise-without-mounts
             MORE_BUGS ack-before-save prefix-supersede retry-is-new-event take-unseen drop-siblings lose-moved
                       copy-on-move reuse-events)
-random_runs(days --files --days --level latest SEARCH 1..200
+random_runs(days --files --days SEARCH 1..200
             BUGS drop-siblings lose-moved copy-on-move return-removed short-memory forget-branches forget-modes)
 random_runs(roaming --files --roaming SEEDS 1..50 MORE_SEEDS 51..200 SEARCH 1..800
             BUGS hide-changes hide-gap ask-elsewhere MORE_BUGS take-unseen)
@@ -204,7 +203,6 @@ foreach(name large_clusters a_year a_season)
   set_tests_properties(sim_${name} PROPERTIES TIMEOUT 3600 PROCESSORS 4)
 endforeach()
 set_tests_properties(sim_large_clusters sim_a_year PROPERTIES TIMEOUT 7200 LABELS "sim;long")
-include(seeds.cmake)
 
 # Long runs: more seeds, and a search for each bug. Some bugs show only once in ten thousand seeds. Only its scenario
 # finds look-once: that bug lets a degraded put stand, and the checkers allow a degraded put to be a second winner.

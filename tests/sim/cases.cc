@@ -6,7 +6,7 @@
 
 namespace kinfs::sim {
 
-bool check_cases(const std::multiset<Case>& reached, std::uint64_t runs, bool draws_disks) {
+bool check_cases(const std::multiset<Case>& reached, std::uint64_t runs) {
   struct Floor {
     Case of;
     const char* words;
@@ -27,7 +27,6 @@ bool check_cases(const std::multiset<Case>& reached, std::uint64_t runs, bool dr
   }};
   bool is_enough = true;
   for (const auto& [of, words, once_in] : kFloors) {
-    if (of >= Case::kFullToTheEnd && !draws_disks) break;
     fmt::print("{} runs had {}; {} are the least\n", reached.count(of), words, runs / once_in);
     is_enough &= reached.count(of) >= runs / once_in;
   }

@@ -21,6 +21,6 @@ enum class Case : std::uint8_t {
 };
 
 /// Prints how many of the `runs` have reached each case. Returns false if a case was too rare.
-bool check_cases(const std::multiset<Case>& reached, std::uint64_t runs, bool draws_disks);
+bool check_cases(const std::multiset<Case>& reached, std::uint64_t runs);
 
 }  // namespace kinfs::sim

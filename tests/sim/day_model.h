@@ -24,7 +24,6 @@ struct ModelFile {
   int edited = 0, moved = 0, chmodded = 0;
   bool is_removed = false;
   std::set<std::string> former_paths;
-  int versions = 0;  // that this side has made
 };
 using ModelSide = std::map<int, ModelFile>;  // by a number that a file keeps for good
 

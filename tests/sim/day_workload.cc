@@ -9,7 +9,6 @@
 
 #include "fs/format/keys.h"
 #include "sim/day_model.h"
-#include "sim/upgrader.h"
 
 namespace kinfs::sim {
 namespace {
@@ -18,13 +17,11 @@ constexpr std::size_t kDayHosts = 3;
 constexpr std::array<std::size_t, 2> kHostOfSide{0, 2};
 constexpr std::size_t kDayFiles = 6;
 constexpr int kCallsOfADay = 16;
-constexpr int kVersionsAtLevelZero = 6;       // on each side; notes and menders need the rest of a lineage
 constexpr std::int64_t kStaleUs = 1'100'000;  // until a mount asks again
 
 class Days {
  public:
-  Days(World& world, const RunOptions& options)
-      : world_(world), mounts_(kDayHosts), upgrader_(world, mounts_, options) {
+  explicit Days(World& world) : world_(world), mounts_(kDayHosts) {
     for (std::size_t host = 0; host < kDayHosts; ++host) mount(host);
   }
   void run();
@@ -60,14 +57,13 @@ class Days {
 
   void settle();
   void check_hosts();
-  void work(ModelSide& side, std::set<std::string>& vacated, bool has_facts);
-  void day(bool upgrades);
+  void work(ModelSide& side, std::set<std::string>& vacated);
+  void day();
   void resolve(const std::string& sibling);
   void evening();
 
   World& world_;
   std::vector<std::unique_ptr<SimMount>> mounts_, dead_;
-  Upgrader upgrader_;
   Listing files_;         // as all hosts must show them
   std::size_t host_ = 0;  // that makes the calls
   int moment_ = 0;
@@ -165,9 +161,9 @@ void Days::check_hosts() {
   }
 }
 
-void Days::work(ModelSide& side, std::set<std::string>& vacated, bool has_facts) {
+void Days::work(ModelSide& side, std::set<std::string>& vacated) {
   const auto free_path = [&] {
-    const bool reuses = has_facts && !vacated.empty() && world_.chance() < 0.7;
+    const bool reuses = !vacated.empty() && world_.chance() < 0.7;
     return reuses ? vacated.extract(std::string(one_of(vacated))).value() : new_path();
   };
   auto& file = one_of(side).second;
@@ -178,10 +174,9 @@ void Days::work(ModelSide& side, std::set<std::string>& vacated, bool has_facts)
     side[moment_] = {path, {text, 0644}};
     return tell(fmt::format("makes {}: {}", path, text));
   }
-  if (!has_facts && ++file.versions > kVersionsAtLevelZero) return;
   if (dice < 0.4) {
-    const auto way = world_.between(0, has_facts ? 3 : 2);
-    const auto saves = !has_facts ? 1 : world_.chance() < 0.1 ? 100 : world_.between(1, 20);
+    const auto way = world_.between(0, 3);
+    const auto saves = world_.chance() < 0.1 ? 100 : world_.between(1, 20);
     for (auto left = saves; left > 0; --left) save(file.path, way, &file.seen);
     file.edited = moment_;
     tell(fmt::format("saves {} {} times in way {}, until {}", file.path, saves, way, moment_));
@@ -205,7 +200,7 @@ void Days::work(ModelSide& side, std::set<std::string>& vacated, bool has_facts)
   }
 }
 
-void Days::day(bool upgrades) {
+void Days::day() {
   host_ = 1;
   while (files_.size() < kDayFiles) {
     const auto path = new_path();
@@ -216,20 +211,16 @@ void Days::day(bool upgrades) {
   std::array<std::set<std::string>, 2> vacated;
   for (const auto& [path, file] : files_) sides[0][++moment_] = {path, file};
   sides[1] = sides[0];
-  const bool has_facts = here().client().level() >= FormatLevel::kFacts;
   world_.isolate(kHostOfSide[1]);
   for (int call = 0; call < kCallsOfADay; ++call) {
     const auto side = static_cast<std::size_t>(world_.between(0, 1));
     host_ = kHostOfSide[side];
-    work(sides[side], vacated[side], has_facts);
+    work(sides[side], vacated[side]);
     wait(5'000);
   }
   tell("ends the day");
-  if (upgrades) upgrader_.upgrade_within(2 * kStaleUs);
   wait(kStaleUs);
   settle();
-  upgrader_.wait_for_level();
-  if (upgrades) wait(kReconnectUs);
   files_ = list();
   for (auto& words : judge_merge(sides, files_)) world_.complaints.insert("after a day, " + words);
   check_hosts();
@@ -273,11 +264,10 @@ void Days::evening() {
 }
 
 void Days::run() {
-  upgrader_.wait_for_level();
   must(here().mkdir(fs::kRootNode, "d", caller()));
   if (is_on_trip_) settle();
   for (int number = 0; number < 2 && world_.complaints.empty(); ++number) {
-    day(/*upgrades=*/number == 0);
+    day();
     evening();
   }
   if (std::exchange(is_on_trip_, false)) {
@@ -298,7 +288,6 @@ RunResult with_days(RunResult result, const RunOptions& options) {
   w.bug = options.bug;
   w.leases = options.takes_leases();
   w.trace = options.trace;
-  w.reads = first_level(options);
   w.rule = kLatestRule;
   w.compare_interval_ms = 10'000;
   w.roaming = options.roaming || options.seed / 6 % 2 == 0 ? 1 : 0;
@@ -309,7 +298,7 @@ RunResult with_days(RunResult result, const RunOptions& options) {
     w.has_trips = true;
   }
   World world(w);
-  Days(world, options).run();
+  Days(world).run();
   result.violations.insert(result.violations.end(), world.complaints.begin(), world.complaints.end());
   return result;
 }

@@ -4,7 +4,7 @@
 // siblings whose names change.
 //
 // A file is saved up to 100 times in a row, in the ways of several editors. Files are moved, also to names that others
-// had, and mounts die between calls. At format level 0 the work stays within what lineages can tell.
+// had, and mounts die between calls.
 //
 // With --hosts above 3, all three mounts may be on laptops, which reach their server only in the end.
 #pragma once

@@ -12,7 +12,6 @@
 #include "cluster/core/upkeep/tree_shape.h"
 #include "fs/merge/siblings.h"
 #include "sim/mount.h"
-#include "sim/upgrader.h"
 
 namespace kinfs::sim {
 namespace {
@@ -471,7 +470,6 @@ RunResult run_documents(const RunOptions& options) {
   w.bug = options.bug;
   w.leases = options.takes_leases();
   w.trace = options.trace;
-  w.reads = options.commits ? kLatestLevel : first_level(options);
   w.loss = chance() < 0.7 ? 0 : chance() * 0.02;
   w.repeat = chance() < 0.7 ? 0 : chance() * 0.1;
   w.compare_interval_ms = 10'000;

@@ -99,8 +99,7 @@ void Enemy::lose_disk(std::size_t host) {
     world_.empty_disk(host);
   } else {
     world_.restore_disk(host);
-    const auto level = world_.store(host).meta().value_or(std::nullopt).value_or(NodeMeta{}).level;
-    if (dice < 0.7 && !world_.up(host) && level >= FormatLevel::kWriters) world_.restore_clock(host);
+    if (dice < 0.7 && !world_.up(host)) world_.restore_clock(host);
   }
   if (!world_.up(host)) world_.after(world_.between(50'000, 5'000'000), [this, host] { world_.restart(host); });
 }

@@ -17,7 +17,6 @@
 #include "sim/enemy.h"
 #include "sim/ledger.h"
 #include "sim/mount.h"
-#include "sim/upgrader.h"
 
 namespace kinfs::sim {
 namespace {
@@ -407,7 +406,6 @@ std::pair<WorldOptions, bool> plan_of(const RunOptions& options) {
   w.bug = options.bug;
   w.leases = options.takes_leases();
   w.trace = options.trace;
-  w.reads = first_level(options);
   w.loss = chance() < 0.5 ? 0 : chance() * 0.05;
   w.repeat = chance() < 0.5 ? 0 : chance() * 0.1;
   w.late = chance() < 0.5 ? 0 : chance() * 0.05;
@@ -449,7 +447,6 @@ RunResult run_files(const RunOptions& options) {
     mounts[host]->die();
     dead = std::exchange(mounts[host], new_mount(host, 1));
   });
-  Upgrader upgrader(world, mounts, options);
   std::vector<std::unique_ptr<Program>> programs;
   for (std::size_t host = 0; host < w.hosts; ++host) {
     mounts[host] = new_mount(host, 0);
@@ -459,11 +456,10 @@ RunResult run_files(const RunOptions& options) {
       programs.back()->run_until(load_us);
     }
   }
-  upgrader.upgrade_within(load_us * 2 / 3);
   Enemy enemy(world, /*cuts_power=*/false);
   if (near_are_well) enemy.spare_near_hosts();
   enemy.run_until(load_us);
-  BranchChecker branch(world, mounts, near_are_well && !upgrader.rises(), result.violations);
+  BranchChecker branch(world, mounts, near_are_well, result.violations);
   if (some_roam) branch.run_until(load_us);
   world.after(world.between(0, load_us / 2), [&enemy] { enemy.cut_off(); });
   world.run_until(load_us);
@@ -473,7 +469,6 @@ RunResult run_files(const RunOptions& options) {
     result.violations.push_back("a system call has no end");
   }
   judge(world, ledger, mounts, result);
-  upgrader.wait_for_level();
   for (auto& mount : mounts) mount->unmount();
   if (some_roam) world.run_until(world.now_us() + 1'100'000);
   result.faults = world.faults;

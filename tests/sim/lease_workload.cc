@@ -237,7 +237,6 @@ RunResult run_leases(const RunOptions& options) {
   world.trace = options.trace;
   world.leases = true;
   world.drift_percent = 4;
-  world.reads = kLatestLevel;
   world.rule = kLatestRule;
   world.compare_interval_ms = 60'000;
   world.joins = faults == kMembers;

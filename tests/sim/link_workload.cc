@@ -223,10 +223,6 @@ void LinkRun::judge(const Tree& tree) {
 }
 
 std::uint64_t LinkRun::run() {
-  const auto has_level = [](const auto& mount) { return mount->client().level() == kLatestLevel; };
-  if (!world_.run_until([&] { return std::ranges::all_of(mounts_, has_level); }, 60'000'000)) {
-    world_.complaints.insert("the format level does not rise");
-  }
   wait_for(set_up());
   world_.run_until(world_.now_us() + 1'000'000);
   end_us_ = world_.now_us() + kWorkUs;

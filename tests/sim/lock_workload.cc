@@ -80,7 +80,6 @@ Task<Unit> LockRun::program(SimMount* mount, std::uint32_t pid) {
   const auto goes_on = [&] { return world_.now_us() < kLockingUs && !mount->client().is_dead(); };
   while (goes_on()) {
     co_await rest(world_, std::int64_t{100'000} * pid);
-    if (mount->client().level() < FormatLevel::kComplete) continue;
     const auto created = co_await mount->files().create(fs::kRootNode, "counters", 0644, flags, caller);
     if (!created) continue;
     const SimMount::Open file{created->found.attr.node, created->opened.handle};
@@ -269,7 +268,6 @@ RunResult run_locks(const RunOptions& options) {
   world.bug = options.bug;
   world.leases = options.takes_leases();
   world.trace = options.trace;
-  world.reads = kLatestLevel;
   world.rule = kLatestRule;
   world.compare_interval_ms = 60'000;
   world.joins = faults == LockFaults::kMembers;

@@ -138,8 +138,6 @@ const std::map<std::string, PlantedBug> kBugs{
     {"rows-outlive-blocks", PlantedBug::kRowsOutliveBlocks},
     {"forget-absent", PlantedBug::kForgetAbsent},
     {"skip-inventory", PlantedBug::kSkipInventory},
-    {"raise-without-absent", PlantedBug::kRaiseWithoutAbsent},
-    {"raise-without-mounts", PlantedBug::kRaiseWithoutMounts},
     {"forget-leases", PlantedBug::kForgetLeases},
     {"forget-lock-owners", PlantedBug::kForgetLockOwners},
     {"lock-by-one-vote", PlantedBug::kLockByOneVote},
@@ -215,9 +213,6 @@ const std::map<std::string, PlantedBug> kBugs{
     {"reuse-events", PlantedBug::kReuseEvents},
 };
 
-const std::map<std::string, Levels> kLevels{
-    {"0", Levels::kOldest}, {"latest", Levels::kLatest}, {"rising", Levels::kRising}};
-
 const std::string& name_of(PlantedBug bug) {
   static const std::string none = "none";
   const auto it = std::find_if(kBugs.begin(), kBugs.end(), [&](const auto& known) { return known.second == bug; });
@@ -268,9 +263,7 @@ struct Totals {
 
 /// Returns the exit code: 1 if too little has happened in the runs from seed `first` on.
 int check_floors(std::uint64_t first, const RunOptions& options, const Totals& totals) {
-  if (options.all && first >= kFirstSeedOfAll &&
-      !check_cases(totals.reached, totals.seeds, options.disks || first >= kFirstSeedWithDisks))
-    return 1;
+  if (options.all && !check_cases(totals.reached, totals.seeds)) return 1;
   if (options.all || options.imports) {
     fmt::print("{:.1f} confirmed lines were checked per seed; 10 are the least\n", totals.mean(totals.lines));
     return totals.seeds >= 20 && totals.mean(totals.lines) < 10 ? 1 : 0;
@@ -423,11 +416,6 @@ void add_kinds_of_runs(CLI::App& app, RunOptions& options) {
   app.add_option("--hosts", options.hosts, "so many in each run; roaming ones also meet away from the others")
       ->check(CLI::Range(2, 64));
   app.add_flag("--no-leases", options.no_leases, "hosts read by quorum in each run, not in a third of them");
-  app.add_option_function<std::string>(
-         "--level", [&options](const std::string& name) { options.levels = kLevels.at(name); },
-         "with --files: the format level; without it, the seeds take turns")
-      ->check(CLI::IsMember(kLevels))
-      ->needs(files);
 }
 
 }  // namespace
@@ -455,7 +443,6 @@ int main(int argc, char** argv) {
   } catch (const CLI::ParseError& e) {
     return app.exit(e) == 0 ? 0 : 2;
   }
-  if (options.hosts != 0) options.levels = Levels::kLatest;
   const auto bugs = parse_bugs(bug_names);
   if (!bugs) return 2;
   const auto with = [&options](PlantedBug bug, bool traces) {

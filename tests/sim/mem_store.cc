@@ -421,7 +421,7 @@ Result<void> MemStore::put_block(const BlockKey& key, const SharedBytes& bytes, 
     sums.note(ItemKind::kBlock, name, std::nullopt, item_digest(name));
     set_sums(sums);
     place.put_at = place.first_put_at = put_at;
-    if (put_at != 0 && meta_ && meta_->level >= FormatLevel::kWriters) {
+    if (put_at != 0) {
       place.marks = outer_anchors(*bytes);
       place.marks.push_back(mark_of(key.hash));
       set_marks(key, place, true);

@@ -60,11 +60,7 @@ class Mix {
   };
   explicit Mix(std::uint64_t seed) : parts_(std::mt19937_64(seed)()) {
     if (!parts_[kEdits] && !parts_[kDiary]) parts_.set(kScans);
-    if (seed < kFirstWithRivals) parts_ &= (1U << kLocks) - 1;
-    if (seed < kFirstSeedWithOwnFiles) parts_.reset(kOwnFiles);
-    if (seed < kFirstSeedWithOffice) parts_.reset(kOffice);
     if (!parts_[kJoins]) parts_.reset(kLeaves);  // a fixed list of hosts cannot change
-    if (seed < kFirstSeedOfAll) parts_ &= (1U << kRestores) - 1;
   }
   bool has_rivals() const { return (parts_ >> kLocks).any(); }
   bool operator[](Part part) const { return parts_[part]; }
@@ -81,7 +77,6 @@ class Mix {
   }
 
  private:
-  static constexpr std::uint64_t kFirstWithRivals = 1000;  // some lower seeds replay faults, and must stay as they are
   std::bitset<kParts> parts_;
 };
 
@@ -94,7 +89,7 @@ class MixedRun {
   MixedRun(World& world, Mix mix, const RunOptions& options)
       : world_(world),
         mix_(mix),
-        has_project_(mix[Mix::kLocalFolders] && !options.disks && options.seed >= kFirstSeedWithProject),
+        has_project_(mix[Mix::kLocalFolders] && !options.disks),
         programs_(world, {mix[Mix::kLinks], mix[Mix::kLargeFiles], mix[Mix::kPowerCuts]}) {
     for (std::size_t host = 0; host < world.hosts(); ++host) locals_.emplace_back(world, host);
     if (options.disks) crowding_.emplace(world, options.seed);
@@ -170,8 +165,6 @@ bool MixedRun::set_up() {
       return false;
   }
   for (std::size_t host = 0; host <= keeper_; ++host) current_[host] = &new_mount(host);
-  const auto has_level = [](const auto& mount) { return mount->client().level() == kLatestLevel; };
-  if (!world_.run_until([&] { return std::ranges::all_of(mounts_, has_level); }, kSetUpUs)) return false;
   if (!programs_.set_up(*current_.front(), mix_[Mix::kMerges])) return false;
   if (mix_.has_rivals() && !programs_.set_up_rivals(*current_.front())) return false;
   if (mix_[Mix::kRestores] && !programs_.album().set_up(*current_.front())) return false;
@@ -186,8 +179,7 @@ bool MixedRun::set_up() {
 Task<Unit> MixedRun::repeat(Programs::Program program, SimMount& mount) {
   while (world_.now_us() < end_us_ && !mount.client().is_dead()) {
     co_await rest(world_, world_.between(1'000, 900'000));
-    // As a real mount does, it serves no program before it has met its daemon.
-    if (mount.client().level() == kLatestLevel) co_await (programs_.*program)(mount);
+    co_await (programs_.*program)(mount);
   }
   co_return Unit{};
 }
@@ -415,10 +407,8 @@ void MixedRun::run(RunResult* result) {
   world_.run_until(world_.now_us() + 4'000'000);
 }
 
-/// Returns RunOptions::hosts. Large clusters take long, and so are rare. Lower seeds replay faults on 3 or 4 hosts.
+/// Returns RunOptions::hosts. Large clusters take long, and so are rare.
 std::size_t draw_hosts(std::uint64_t seed) {
-  constexpr std::uint64_t kFirstOfAnySize = 200'000;
-  if (seed < kFirstOfAnySize) return 0;
   std::mt19937_64 dice(~seed);
   const auto percent = dice() % 100;
   return percent < 8 ? 5 + dice() % 12 : percent < 60 ? 2 + dice() % 3 : 0;
@@ -428,7 +418,7 @@ std::size_t draw_hosts(std::uint64_t seed) {
 
 RunResult run_mixed(RunOptions options) {
   if (options.hosts == 0) options.hosts = draw_hosts(options.seed);
-  options.disks |= options.seed >= kFirstSeedWithDisks && std::mt19937_64(options.seed << 16)() % 3 == 0;
+  options.disks |= std::mt19937_64(options.seed << 16)() % 3 == 0;
   const Mix mix(options.seed);
   auto w = world_with_mounts(options, mix[Mix::kJoins] ? 4 : 3);
   w.keeps_history = true;

@@ -14,23 +14,13 @@
 //    has had a version that says that it is closed;
 //  - a line that `kinfs forget` has taken is in no history;
 //  - the count of copies and the status agree with the disks (copy_checker.h).
+//
+// A third of the runs have unequal disks (crowding.h). Each seed draws from all features and faults.
 #pragma once
 
 #include "sim/workload.h"
 
 namespace kinfs::sim {
-
-/// Seeds from this one on also have restores (album.h), `kinfs forget`, the faults of decay.h, and clocks that are
-/// wrong by up to 400 days.
-inline constexpr std::uint64_t kFirstSeedOfAll = 20'000;
-/// A third of the seeds from this one on have unequal disks (crowding.h).
-inline constexpr std::uint64_t kFirstSeedWithDisks = 453'500;
-/// From this seed on, the runs with local folders and equal disks have a project (project.h).
-inline constexpr std::uint64_t kFirstSeedWithProject = 600'000;
-/// From this seed on, half of the runs have files for each host (settings.h).
-inline constexpr std::uint64_t kFirstSeedWithOwnFiles = 600'000;
-/// From this seed on, half of the runs have an office (office.h).
-inline constexpr std::uint64_t kFirstSeedWithOffice = 629'000;
 
 /// The same options give the same run.
 RunResult run_mixed(RunOptions options);

@@ -44,8 +44,6 @@ NodeId MountClient::host_id() const {
   return world_.bug() == kHideLocalFiles ? NodeId{UINT64_MAX} : world_.member(host_).node;
 }
 
-void MountClient::meet(std::size_t host) { level_ = std::max(level_, world_.meet_client(host, reads_)); }
-
 Task<cluster::Answer> MountClient::ask(cluster::Request request) {
   const auto until_us = world_.now_us() + kPatienceUs;
   const bool follows = std::holds_alternative<cluster::ChangesRequest>(request);
@@ -61,7 +59,6 @@ Task<cluster::Answer> MountClient::ask(cluster::Request request) {
     if (is_local) spawn(local_->ask(request), reply);
     if (!is_local) world_.request(asked, request, static_cast<std::uint32_t>(wait_us / 1000), reply);
     auto answer = co_await answered;
-    if (answer && !is_dead_) meet(asked);
     detours_ += answer && asked != host_ ? 1 : 0;
     unsure_reads_ += answer && is_unsure_read(*answer) ? 1 : 0;
     const auto* error = answer ? std::get_if<Error>(&*answer) : nullptr;
@@ -133,7 +130,6 @@ SimMount::SimMount(World& world, std::size_t host, MountClient::Shows shows, std
 void SimMount::tick() {
   world_.after(kMountTickUs, [this] {
     if (client_.is_dead()) return;
-    client_.meet(client_.home());
     files_.tick();
     tick();
   });

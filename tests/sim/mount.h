@@ -41,11 +41,7 @@ class MountClient : public cluster::RequestClient {
   /// Called with each row that an answer shows, and with what this mount puts into one.
   using Shows = std::function<void(const RowKey& key, const Row& row)>;
   MountClient(World& world, std::size_t host, ClientId id, Shows shows)
-      : RequestClient(id, "host" + std::to_string(host + 1)),
-        world_(world),
-        host_(host),
-        shows_(std::move(shows)),
-        reads_(world.reads(host)) {}
+      : RequestClient(id, "host" + std::to_string(host + 1)), world_(world), host_(host), shows_(std::move(shows)) {}
 
   Task<Result<PutResult>> put(VolumeId volume, Bytes partition_key, std::vector<RowPut> rows,
                               PutOptions options) override;
@@ -54,16 +50,6 @@ class MountClient : public cluster::RequestClient {
   bool roams() const override { return world_.roams(host_); }
   NodeId host_id() const override;
   std::uint64_t detours() const override { return detours_; }
-  FormatLevel format_level() const override {
-    return world_.bug() == PlantedBug::kShortMemory ? FormatLevel{} : level_;
-  }
-  /// The level of the cluster, whatever this mount writes.
-  FormatLevel level() const { return level_; }
-  /// Tells the daemon of `host` which level this mount reads, and learns that of the cluster.
-  void meet(std::size_t host);
-  /// From now on this is a mount of the latest release.
-  void upgrade() { reads_ = kLatestLevel; }
-  FormatLevel reads() const { return reads_; }
   std::size_t home() const { return host_; }
   /// Call it before a program uses a local folder.
   void use(LocalHost& local) { local_ = &local; }
@@ -97,7 +83,6 @@ class MountClient : public cluster::RequestClient {
   Shows shows_;
   LocalHost* local_ = nullptr;
   MountBugs bugs_{world_.bug()};
-  FormatLevel reads_, level_ = {};
   std::uint64_t unsure_puts_ = 0, unsure_locks_ = 0, unsure_reads_ = 0, detours_ = 0;
   std::int64_t hears_from_us_ = 0;
   bool is_unmounted_ = false;

@@ -43,6 +43,11 @@ void MountBugs::spoil_file(Version* version) const {
     facts->changed = {};
     version->facts = fs::encode(*facts);
   }
+  if (auto facts = fs::decode_facts(*version); facts && bug_ == PlantedBug::kShortMemory) {
+    facts->self.run = facts->self.event.sequence;
+    facts->seen = facts->recent;
+    version->facts = fs::encode(*facts);
+  }
   if (auto facts = fs::decode_facts(*version); facts && bug_ == PlantedBug::kCloseEarly) {
     facts->writer.reset();
     version->facts = fs::encode(*facts);

@@ -64,7 +64,6 @@ RunResult run_mutex(const RunOptions& options) {
   w.bug = options.bug;
   w.trace = options.trace;
   w.leases = !options.no_leases;
-  w.reads = kLatestLevel;
   w.rule = kLatestRule;
   w.compare_interval_ms = options.seed % 3 == 0 ? 0 : 60'000;  // with 0, mounts hear of changes and get no lease
   MutexRun run(w);

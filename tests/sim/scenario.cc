@@ -232,9 +232,6 @@ Result<void> Scenario::hosts(const Words& w) {
       options.leases = true;
       options.compare_interval_ms = cluster::NodeConfig().compare_interval_ms;
       continue;
-    } else if (w[i] == "latest") {
-      options.reads = kLatestLevel;
-      continue;
     } else if (w[i] == "files") {
       options.has_files = options.keeps_history = true;
     } else if (w[i] == "cramped" || w[i] == "roomless") {

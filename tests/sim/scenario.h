@@ -10,7 +10,6 @@
 //       roaming                         and the last one roams
 //       roaming=N                       and the last N roam
 //       leasing                         hosts take read leases, and compare as seldom as kinfsd does
-//       latest                          all hosts read the latest format level
 //       files                           hosts have all services and a mount; see scenario_files.h and scenario_copies.h
 //       cramped                         a roaming host has room for one block with a name of four letters
 //       roomless                        it has room for none

@@ -538,7 +538,6 @@ static WorldOptions world_of_seed(const RunOptions& options) {
   w.late = chance() < 0.5 ? 0 : chance() * 0.05;
   w.crash_in_effects = chance() < 0.5 ? 0 : chance() * 0.001;
   w.disk_faults = chance() < 0.2;
-  if (w.seed % 2 == 1) w.reads = kLatestLevel;  // blocks travel as patches
   w.compare_interval_ms = chance() < 0.5 ? 0 : 4000;
   if (chance() < 0.5) w.quorum = some_quorum(dice, w.hosts);
   if (chance() < 0.25 || options.members) {
@@ -628,7 +627,6 @@ WorldOptions world_with_mounts(const RunOptions& options, std::size_t hosts) {
   w.bug = options.bug;
   w.leases = options.takes_leases();
   w.trace = options.trace;
-  w.reads = kLatestLevel;
   w.rule = kLatestRule;
   w.compare_interval_ms = 4000;
   w.loss = options.seed % 3 == 0 ? 0.02 : 0;
@@ -640,7 +638,6 @@ WorldOptions with_hosts(WorldOptions world, const RunOptions& options) {
   if (options.hosts == 0) return world;
   world.hosts = options.hosts;
   world.rule = kLatestRule;
-  world.reads = kLatestLevel;
   world.has_trips = world.roaming != 0;
   if (world.has_trips) world.roaming = std::min(std::max<std::size_t>(world.roaming, 2), world.hosts - 1);
   return world;

@@ -11,9 +11,6 @@
 
 namespace kinfs::sim {
 
-/// The format level of a run with files.
-enum class Levels : std::uint8_t { kOldest, kLatest, kRising };
-
 struct RunOptions {
   std::uint64_t seed = 1;
   PlantedBug bug = PlantedBug::kNone;
@@ -32,8 +29,7 @@ struct RunOptions {
   bool mutex = false;    // see mutex_workload.h
   std::size_t hosts = 0;   // see with_hosts(); 0: as the kind of run chooses
   bool no_leases = false;  // hosts take no read leases; else they do in two of three runs
-  bool roaming = false;  // with files: some hosts roam; else they do in two of five runs
-  std::optional<Levels> levels;  // with files; none: the seeds take turns
+  bool roaming = false;    // with files: some hosts roam; else they do in two of five runs
   bool takes_leases() const { return !no_leases && seed % 3 != 0; }
 };
 
@@ -52,7 +48,7 @@ struct RunResult {
 };
 
 RunResult run_seed(const RunOptions& options);
-/// Returns a world with files at the latest format level, in which a host may roam.
+/// Returns a world with files, in which a host may roam.
 WorldOptions world_with_mounts(const RunOptions& options, std::size_t hosts);
 /// Applies RunOptions::hosts: there are so many hosts, of the latest release, and the roaming ones go on trips
 /// together.

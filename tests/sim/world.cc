@@ -477,19 +477,6 @@ void World::restart(std::size_t host) {
   tick(host, h.epoch);
 }
 
-void World::upgrade(std::size_t host) {
-  trace(fmt::format("host{} is upgraded", host + 1));
-  hosts_[host].is_upgraded = true;
-  if (!up(host)) return;
-  crash(host, false);
-  restart(host);
-}
-
-FormatLevel World::meet_client(std::size_t host, FormatLevel reads) {
-  auto& h = hosts_[host];
-  return up(host) && !h.paused ? h.node->meet_client(reads, time_of(h)) : FormatLevel{};
-}
-
 void World::join(std::size_t host, std::vector<Member> members) {
   if (joined(host) || gone(host)) return;
   hosts_[host].joined = true;
@@ -559,8 +546,6 @@ cluster::NodeConfig World::config_of(std::size_t host) const {
   config.run = config.last_run = fmt::format("nothing was lost since {}", h.losses);
   config.members = members_;
   config.rule = options_.rule;
-  config.reads = reads(host);
-  config.mounts_call_ms = 1000;
   if (!options_.joins) config.roaming = roaming();
   if (options_.joins) {
     config.members_grow = true;

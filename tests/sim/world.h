@@ -60,7 +60,6 @@ struct WorldOptions {
   std::int64_t roaming_line_us = 0;       // that each message to or from a roaming host takes more
   std::optional<std::uint64_t> room_bytes;  // of roaming hosts
   bool rests_soon = true;                   // in runs with an odd seed: after 0.3 s; else after 15 s, as kinfsd does
-  FormatLevel reads = {};                   // of all daemons, until upgrade()
   bool leases = false;                      // see NodeConfig
   bool always_leased = false;               // each host has a mount that does nothing but want a lease
   std::int64_t drift_percent = 0;           // by which each steady clock is fast or slow
@@ -183,12 +182,6 @@ class World {
   /// kill -9; with `power_cut`, what was not synced is lost too, but for a random prefix where tails are spared.
   void crash(std::size_t host, bool power_cut);
   void restart(std::size_t host);
-  /// Starts the daemon of the latest release in the place of the one that runs, or at its next start.
-  void upgrade(std::size_t host);
-  /// The highest format level that the release on that host reads.
-  FormatLevel reads(std::size_t host) const { return hosts_[host].is_upgraded ? kLatestLevel : options_.reads; }
-  /// As Node::meet_client; returns level 0 if the host does not run.
-  FormatLevel meet_client(std::size_t host, FormatLevel reads);
   bool joins() const { return options_.joins; }
   /// It was taken in, and has not gone since.
   bool joined(std::size_t host) const { return hosts_[host].joined; }
@@ -311,7 +304,6 @@ class World {
     bool joined = true;
     bool gone = false;
     bool given_up = false;
-    bool is_upgraded = false;
     LayoutId head;
     std::int64_t head_since_us = 0;
     std::vector<Member> told;  // the members, when it joined

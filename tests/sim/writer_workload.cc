@@ -14,7 +14,6 @@
 #include "sim/enemy.h"
 #include "sim/local_host.h"
 #include "sim/mount.h"
-#include "sim/upgrader.h"
 
 namespace kinfs::sim {
 namespace {
@@ -249,7 +248,6 @@ RunResult with_writers(RunResult result, const RunOptions& options) {
   w.bug = options.bug;
   w.leases = options.takes_leases();
   w.trace = options.trace;
-  w.reads = options.imports ? kLatestLevel : first_level(options);
   w.rule = kLatestRule;
   w.compare_interval_ms = 4000;
   w.roaming = options.roaming || (options.imports && options.seed % 5 < 2) ? 1 : 0;

@@ -46,8 +46,8 @@ std::vector<std::string> Routes::hosts_for(const std::string& key) const {
 std::string Routes::take_url(const std::string& from, const Listed& host) {
   auto& named = named_[host.name];
   // A host that is cut off does not know where the others are.
-  if (host.is_silent.value_or(false)) return std::ranges::count(layout_.urls, named) != 0 ? named : "";
-  if (host.is_silent.has_value() && named != host.url) withdrawn_.insert(named);
+  if (host.is_silent) return std::ranges::count(layout_.urls, named) != 0 ? named : "";
+  if (named != host.url) withdrawn_.insert(named);
   named = host.url;
   return settings_.goes_to_owners && may_follow(from, named) ? named : "";
 }
@@ -70,10 +70,8 @@ Result<void> Routes::take_layout(const std::string& url, const Reply& reply) {
             volume.at("type") == "lww",
             {},
             body.at("owners")};
-    for (const auto& host : body.at("hosts")) {
-      listed.push_back({host.at("name"), host.at("url"), std::nullopt});
-      if (host.contains("silent")) listed.back().is_silent = host.at("silent").get<bool>();
-    }
+    for (const auto& host : body.at("hosts"))
+      listed.push_back({host.at("name"), host.at("url"), host.value("silent", false)});
   } catch (const nlohmann::json::exception&) {
     return tl::unexpected(foreign);
   }
@@ -81,10 +79,8 @@ Result<void> Routes::take_layout(const std::string& url, const Reply& reply) {
   if (next.owners.size() != kPartitions || !std::ranges::all_of(next.owners, is_known)) return tl::unexpected(foreign);
   const std::lock_guard lock(mutex_);
   for (const auto& host : listed) next.urls.push_back(take_url(url, host));
-  // Several hosts may name one URL, such as that of a balancer. An earlier release may repeat one that is withdrawn.
-  for (const auto& host : listed) {
-    if (host.is_silent.has_value()) withdrawn_.erase(host.url);
-  }
+  // Several hosts may name one URL, such as that of a balancer.
+  for (const auto& host : listed) withdrawn_.erase(host.url);
   withdrawn_.erase(url);  // it still serves the cluster
   layout_ = std::move(next);
   auto before = std::exchange(hosts_, {});

@@ -49,7 +49,7 @@ class Routes {
   /// What a layout says about one host.
   struct Listed {
     std::string name, url;
-    std::optional<bool> is_silent;  // earlier releases do not say
+    bool is_silent = false;
   };
   /// Returns the URL at which to ask the host from now on; may be empty. `from` has sent the layout.
   std::string take_url(const std::string& from, const Listed& host);

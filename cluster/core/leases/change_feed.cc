@@ -48,10 +48,10 @@ void ChangeFeed::ask(const Asker& asker, const ChangesRequest& request) {
   mount.waiting = asker;
   mount.asked_real_ms = core_.now.real_ms();
   const bool sees_all = core_.roams() || core_.placement.head().has_files_everywhere();
-  mount.wants_lease = core_.config.leases && sees_all ? request.wants_lease : std::nullopt;
+  mount.wants_lease = core_.config.leases && sees_all ? std::optional(request.wants_lease) : std::nullopt;
   if (mount.wants_lease == true) holder_.want();
   // A mount that is denied a new lease still trusts its old one.
-  if (request.wants_lease != true) mount.leased_until_ms = 0;
+  if (!request.wants_lease) mount.leased_until_ms = 0;
   if (mount.before == 0 || request.after < mount.before || request.after > mount.last()) {
     begin_anew(mount);
     mount.has_gap = request.after == 0 || !core_.bug(PlantedBug::kHideGap);

@@ -45,7 +45,7 @@ class ChangeFeed {
  private:
   struct Mount {
     std::optional<Asker> waiting;
-    std::optional<bool> wants_lease;  // as in its last question
+    std::optional<bool> wants_lease;  // as in its last question; nullopt: this host gives no leases
     std::int64_t asked_ms = 0;        // Time::mono_ms of that question, or of the answer to it
     std::int64_t asked_real_ms = 0;
     std::int64_t leased_until_ms = 0;

@@ -12,7 +12,7 @@ constexpr std::int64_t kRepeatLockCallMs = 200;
 
 void LockCoordinator::ask(const Asker& asker, LockCall call) {
   const auto id = core_.new_id();
-  if (core_.roams() || core_.dots.level() < FormatLevel::kComplete) return core_.answer(id, asker, LockResult{});
+  if (core_.roams()) return core_.answer(id, asker, LockResult{});
   if (polls_.size() >= core_.config.max_under_way) {
     return core_.answer(id, asker, Error{Errc::kBusy, "this host has too many lock calls under way; try again"});
   }

@@ -9,7 +9,6 @@
 #include <algorithm>
 #include <cstdint>
 #include <map>
-#include <optional>
 #include <utility>
 
 #include "cluster/core/message.h"
@@ -26,15 +25,10 @@ class BanList {
   }
   /// Notes the sum that came with a message.
   void note(const Message& received) { sums_[received.from] = received.ban_sum; }
-  /// Whether the last message of `node` came from a release that knows no bans.
-  bool is_unable(NodeId node) const {
-    const auto sum = sums_.find(node);
-    return sum != sums_.end() && !sum->second;
-  }
   /// Whether `received` may have left before its sender knew of all these bans.
   bool is_news_to(const Message& received) const {
     const auto is_missing = [&](const auto& entry) { return !received.bans.contains(entry.first); };
-    return received.ban_sum.value_or(sum_) != sum_ && std::ranges::any_of(bans_, is_missing);
+    return received.ban_sum != sum_ && std::ranges::any_of(bans_, is_missing);
   }
   /// Adds what the receiver needs to a message that is about to leave.
   void stamp(Message& message) const {
@@ -50,7 +44,7 @@ class BanList {
  private:
   Bans bans_;
   std::uint64_t sum_ = 0;
-  std::map<NodeId, std::optional<std::uint64_t>> sums_;  // of each peer, as it said last
+  std::map<NodeId, std::uint64_t> sums_;  // of each peer, as it said last
 };
 
 }  // namespace kinfs::cluster

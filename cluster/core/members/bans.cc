@@ -167,7 +167,7 @@ std::vector<BanView> BanKeeper::view() const {
     view.node = node;
     for (const auto host : core_.placement.hosts()) {
       if (!counts(host) || ban.heard.contains(host)) continue;
-      (core_.bans.is_unable(host) ? view.unable : view.not_heard).push_back(host);
+      (core_.peers.format_of(host) != kFormat ? view.unable : view.not_heard).push_back(host);
     }
     for (const auto host : let_in_by(history, node)) {
       if (counts(host) && host != core_.config.self) view.let_in.push_back(host);

@@ -6,9 +6,8 @@
 //  - A ban never ends. A host that a banned one let in, unknown to the node that made the ban, is banned too.
 //  - A banned host gets excused, by the node that made the ban or else by any member.
 //
-// Bans are no part of the layouts. A merge of layouts may undo an excuse (layout_history.h), earlier releases refuse
-// a layout with a part that they do not know, and a cluster that is listed in its configuration has one layout for
-// ever.
+// Bans are no part of the layouts. A merge of layouts may undo an excuse (layout_history.h), and a cluster that is
+// listed in its configuration has one layout for ever.
 //
 // Threading: none.
 #pragma once

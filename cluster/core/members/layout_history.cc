@@ -331,7 +331,7 @@ bool LayoutHistory::can_go_without(NodeId node) const {
   const auto roams = [node](const auto* record) {
     return cluster::is_member(*record, node) && !is_near(*record, node);
   };
-  if (!allows_absence_ || !std::ranges::all_of(all, roams)) return false;
+  if (!std::ranges::all_of(all, roams)) return false;
   const bool knows_base = trackers_.contains(node) && is_active(trackers_.at(node).acked);
   std::uint32_t near = 0, staying = 0, lost = 0;
   bool knows_one = false;

@@ -87,8 +87,6 @@ class LayoutHistory {
   /// Whether the change can end while `node` is away: it roams in each active layout, so it owns nothing and lacks
   /// nothing. It is needed if it may have last copies, or might know none of the near hosts that stay.
   bool can_go_without(NodeId node) const;
-  /// Allows that. Releases up to 0.3.0 count on being waited for. This is no part of the state that hosts compare.
-  void allow_absence() { allows_absence_ = true; }
   /// Makes the latest layout by which all members read the base, even if more has changed since. Returns whether the
   /// base changed. `last` is the step that members must have done.
   bool settle(Step last = Step::kRead);
@@ -123,7 +121,6 @@ class LayoutHistory {
   std::map<LayoutId, LayoutRecord> records_;  // made since the base
   LayoutRecord head_;
   std::map<NodeId, Tracker> trackers_;
-  bool allows_absence_ = false;
 };
 
 bool is_member(const LayoutRecord& record, NodeId node);

@@ -161,14 +161,6 @@ std::optional<Error> Membership::objection(const Member& member) const {
   return std::nullopt;
 }
 
-std::optional<Error> Membership::objection_to_roaming() const {
-  constexpr auto kRule = PlacementRule::kRowsEverywhere;
-  if (history().head().rule >= kRule || core_.peers.all_know(kRule)) return std::nullopt;
-  return busy(
-      "a host can roam once all others answer and run a release that knows roaming hosts: see 'kinfs status', and "
-      "update them first");
-}
-
 void Membership::admit(const Asker& asker, AdmitRequest request) {
   const auto members = core_.peers.members();
   const auto& member = request.member;
@@ -188,7 +180,6 @@ void Membership::admit(const Asker& asker, AdmitRequest request) {
                                 ": go on with kinfs join --name " + known_as->name));
   }
   auto error = request.only_asks ? refused("this host is no longer a member") : objection(member);
-  if (!error && request.roams) error = objection_to_roaming();
   if (error) return core_.answer(core_.new_id(), asker, std::move(*error));
   Role role;
   role.roams = request.roams;
@@ -226,6 +217,10 @@ std::optional<Error> Membership::objection_to_excuse(NodeId node, bool force) co
     return refused(
         name_of(node) +
         " answers, so it is not lost. Run 'kinfs leave' on that host, which first copies its data to the others");
+  }
+  if (core_.peers.format_of(node) != kFormat) {
+    return refused(name_of(node) + " has called with another release of kinfs, so it is not lost: upgrade all hosts. " +
+                   "To remove it anyway, add --force");
   }
   if (const auto others = core_.peers.reached_by(node); !others.empty()) {
     return refused(name_of(node) + " does not answer this host, but " + name_of(others.front()) +
@@ -290,7 +285,6 @@ void Membership::change(const Asker& asker, const ChangeMemberRequest& request) 
         "some files are on this host alone, because a stolen host has changed them. Save, restore or remove them "
         "first; see `Laptops that meet` in kinfs(7)");
   }
-  if (!error && request.change == Change::kRoam) error = objection_to_roaming();
   if (!error && request.change == Change::kRoam && core_.placement.head().near_hosts() == 1) {
     error = refused(name_of(*node) + " is the only host of this cluster that does not roam, and one has to stay");
   }
@@ -323,7 +317,8 @@ void Membership::make(const std::optional<Asker>& asker, NodeId node, Role role,
     role.share_said = core_.now_said(before.share_said);
   making_ = Making{core_.new_id(), asker, node, history(), std::move(members)};
   auto rule = role.roams ? PlacementRule::kRowsEverywhere : kCommonRule;
-  if (needs_team_rule(core_.placement.head().hosts() + (is_new ? 1 : 0))) rule = PlacementRule::kFilesEverywhere;
+  const auto hosts = core_.placement.head().hosts() + (is_new ? 1 : 0);
+  if (rule_for(hosts, core_.config.rule) == PlacementRule::kFilesEverywhere) rule = PlacementRule::kFilesEverywhere;
   making_->history.change({{node, role}}, rule);
   making_->saved_by = save();
 }
@@ -414,22 +409,14 @@ void Membership::save_failed(std::uint64_t origin, const Error& error) {
   if (asker) core_.answer(core_.new_id(), *asker, error);
 }
 
-/// The format level shows that all members know the rule, even if they are never on together.
-bool Membership::needs_team_rule(std::size_t hosts) const {
-  return rule_for(hosts, core_.config.rule) >= PlacementRule::kFilesEverywhere &&
-         core_.dots.level() >= FormatLevel::kWriters;
-}
-
-/// The first near host does it for all. Where each host is an owner of everything, there is nothing to change, and an
-/// older release can be installed again.
+/// The first near host does it for all. Where each host is an owner of everything, there is nothing to change.
 void Membership::turn_to_latest_rule() {
   const auto& head = core_.placement.head();
   const auto rule = rule_for(head.hosts(), core_.config.rule);
   if (history().changing() || history().head().rule >= rule || objection()) return;
   if (head.hosts() <= head.replicas()) return;
   const auto first = std::ranges::find_if(core_.placement.hosts(), [&](NodeId node) { return !head.roams(node); });
-  const bool is_known = head.hosts() > kMostKeepers ? needs_team_rule(head.hosts()) : core_.peers.all_know(rule);
-  if (*first != core_.config.self || !is_known) return;
+  if (*first != core_.config.self) return;
   making_ = Making{core_.new_id(), std::nullopt, core_.config.self, history(), {}};
   making_->history.change({}, rule);
   making_->saved_by = save();

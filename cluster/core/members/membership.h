@@ -100,7 +100,6 @@ class Membership {
   std::optional<Error> objection(const Member& member) const;
   std::optional<Error> too_many() const;
   std::optional<Error> objection_to_leave() const;  // of this host
-  std::optional<Error> objection_to_roaming() const;
   /// Finds a member by its name or its id. Fails with kNotFound.
   Result<NodeId> find(const std::string& host) const;
   void make(const std::optional<Asker>& asker, NodeId node, Role role, std::vector<Member> members);
@@ -108,7 +107,6 @@ class Membership {
   void repeat_overtaken_changes(LayoutHistory& merged) const;
   /// Has each host keep all rows, as soon as all hosts know how to.
   void turn_to_latest_rule();
-  bool needs_team_rule(std::size_t hosts) const;
   struct Spreading;
   bool has_spread(const Spreading& made) const;
   Answer said_of(const Spreading& made) const;

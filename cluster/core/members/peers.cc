@@ -65,7 +65,7 @@ std::uint64_t Peers::owed_to_near_hosts() const {
 
 std::uint64_t Peers::owed() const {
   std::uint64_t out = 0;
-  for (const auto& [id, peer] : peers_) out += peer.suspected ? 0 : peer.pong.owes_you.value_or(0);
+  for (const auto& [id, peer] : peers_) out += peer.suspected ? 0 : peer.pong.owes_you;
   return out;
 }
 
@@ -247,6 +247,10 @@ void Peers::heard(NodeId node, Time now) {
   it->second.has_called = it->second.suspected;
 }
 
+void Peers::has_format(NodeId node, std::uint32_t format) {
+  if (const auto it = peers_.find(node); it != peers_.end()) it->second.format = format;
+}
+
 void Peers::started(NodeId node) {
   const auto it = peers_.find(node);
   if (it != peers_.end()) it->second.pong.lacks = true;
@@ -370,17 +374,11 @@ std::vector<PeerView> Peers::view() const {
                    peer.pongs,
                    said.owes_you,
                    said.given_percent,
-                   rests_ && !peer.is_asked});
+                   rests_ && !peer.is_asked,
+                   peer.format});
     out.back().reached_by = reached_by(id);
   }
   return out;
-}
-
-bool Peers::all_know(PlacementRule rule) const {
-  return std::all_of(peers_.begin(), peers_.end(), [rule](const auto& entry) {
-    const auto& peer = entry.second;
-    return peer.gone || (!peer.suspected && peer.really_answered_ms >= 0 && peer.pong.rule >= rule);
-  });
 }
 
 std::vector<NodeId> Peers::ids() const {

@@ -53,6 +53,8 @@ class Peers {
   bool is_full(NodeId node) const { return peers_.contains(node) && peers_.at(node).pong.full; }
   /// As the peer said last.
   bool grants_leases(NodeId node) const { return peers_.contains(node) && peers_.at(node).pong.grants_leases; }
+  /// As the peer said last; kFormat until it has said any.
+  std::uint32_t format_of(NodeId node) const { return peers_.contains(node) ? peers_.at(node).format : kFormat; }
   /// Pong::needs_stamp, as the peer said last; nullopt: it has sent no pong since this start.
   std::optional<std::uint32_t> needs_stamp(NodeId node) const {
     const auto it = peers_.find(node);
@@ -85,6 +87,8 @@ class Peers {
   void probe_soon(NodeId node);
   /// `node` has sent any message.
   void heard(NodeId node, Time now);
+  /// A message of `node` has named this format.
+  void has_format(NodeId node, std::uint32_t format);
   /// `node` has started anew: its disk may be another one, until its next pong says that nothing is missing.
   void started(NodeId node);
   /// A ping that describes this node was sent under this id.
@@ -122,8 +126,6 @@ class Peers {
   std::vector<PeerView> view() const;
   /// The present members, with this node.
   std::vector<Member> members_now() const;
-  /// Whether all present peers answer, and know `rule`.
-  bool all_know(PlacementRule rule) const;
   /// The peers that may answer.
   std::vector<NodeId> ids() const;
 
@@ -147,6 +149,7 @@ class Peers {
     RoundTrip round_trip;
     Pong pong;  // the last one
     std::uint64_t pongs = 0;
+    std::uint32_t format = kFormat;
     std::optional<std::int64_t> clock_ahead_ms;  // the lesser of the last two differences
     std::optional<std::int64_t> last_ahead_ms;
     bool knows_us = false;         // has answered a ping that described this node, since its last start

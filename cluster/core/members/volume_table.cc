@@ -10,8 +10,6 @@ namespace kinfs::cluster {
 Result<Volumes> VolumeTable::without(const Volume& named) {
   if (std::ranges::count(with_first_volumes({}), volume_key(named), volume_key) != 0)
     return fail(Errc::kRefused, fmt::format("each cluster has the volume {}, so it cannot be removed", named.name));
-  if (core_.dots.level() < FormatLevel::kWriters)
-    return fail(Errc::kRefused, "that needs all hosts upgraded; `kinfs status` names those that are not");
   auto out = known_;
   const auto found = std::ranges::find(out, volume_key(named), volume_key);
   if (found != out.end() && !std::exchange(found->is_removed, true)) found->changed = core_.now_said(found->changed);

@@ -41,7 +41,6 @@ std::vector<NodeId> others_with_room(const Core& core, std::uint16_t partition) 
 void BlockCoordinator::put(const Asker& asker, PutBlockRequest request) {
   core_.count(&Counters::blocks_put);
   lost_.erase(request.key);
-  if (!core_.block_sender.uses_patches()) request.patch = nullptr;
   replicate(asker, request, !core_.is_full(core_.config.self));
 }
 
@@ -206,7 +205,7 @@ void BlockCoordinator::fetched(std::uint64_t id, const BlockSender::Fetched& got
     core_.save_block(repair, op.key, reply.bytes);
     // Another laptop has spared it. If this is a restore, its row must not reach the near hosts alone.
     const auto lacks_it = [&](NodeId owner) { return contains(op.without, owner) && !core_.is_full(owner); };
-    if (core_.roams() && core_.placement.head().roams(got.from) && core_.dots.level() >= FormatLevel::kCopies &&
+    if (core_.roams() && core_.placement.head().roams(got.from) &&
         std::ranges::any_of(core_.placement.head().owners(partition), lacks_it)) {
       Batch entry;
       core_.keep_hint(entry, kJournal, op.key);

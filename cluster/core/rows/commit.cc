@@ -24,8 +24,7 @@ std::optional<Commit> Commit::of(const Core& core, const Replication& replicatio
                                  const PutRequest& request) {
   Commit out;
   if (!request.has_blocks()) return out;
-  if (core.dots.level() < FormatLevel::kWriters || !plan.sync || !votes(plan.quorums, core.config.self))
-    return std::nullopt;
+  if (!plan.sync || !votes(plan.quorums, core.config.self)) return std::nullopt;
   out.owners_ = plan.quorums.front().owners;
   out.blocks_ = PutRequest(request).take_blocks();
   // A disk that is too full for blocks may still take the rows.

@@ -66,8 +66,7 @@ void Journal::choose_carriers() {
   const auto& layout = core_.placement.head();
   const bool is_on_trip = core_.needs_carriers();
   if (std::exchange(was_on_trip_, is_on_trip) && !is_on_trip) carriers_.clear();
-  // A carrier of an earlier release would send each block to the near hosts too.
-  const auto gate = core_.dots.level() >= FormatLevel::kCopies ? home_.slow_gate() : std::nullopt;
+  const auto gate = home_.slow_gate();
   if (gate) was_slow_ms_ = core_.now.mono_ms;
   if (!is_on_trip && (!was_slow_ms_ || core_.now.mono_ms - *was_slow_ms_ > kCarrierAwayMs)) return carriers_.clear();
   // A carrier cannot evict the blocks of its journal.

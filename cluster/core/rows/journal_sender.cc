@@ -253,8 +253,6 @@ bool JournalSender::is_full(const Part& part) const {
   return part.is_cut || part.bytes > std::max(most_bytes, kLeastRowBytes) || part.hints.size() >= kMostRows;
 }
 
-/// A gate below FormatLevel::kCopies may know of a theft before this host does, and take all of a part but the stolen
-/// rows. So other hosts' writes follow a carried guard only in the next part: the gate's answer brings its bans.
 void JournalSender::Part::add(Put put) {
   waiting.insert(waiting.end(), put.waiting.begin(), put.waiting.end());
   if (put.hints.empty() || is_cut) return;
@@ -265,10 +263,9 @@ void JournalSender::Part::add(Put put) {
     hints[ahead.at(first.key)] = first;
     return;
   }
-  is_cut = went_ahead || !std::ranges::includes(put.writers, guarded_by);
+  is_cut = went_ahead;
   if (is_cut) return;
   if (first.sequence == kAhead) ahead.emplace(first.key, hints.size());
-  guarded_by.merge(put.guarded_by);
   for (const auto& [sort_key, row] : put.write.rows) bytes += scan_weight(sort_key, row);
   writes.push_back(std::move(put.write));
   hints.insert(hints.end(), put.hints.begin(), put.hints.end());
@@ -310,16 +307,7 @@ void JournalSender::take_openings(std::size_t limit, Part& part) {
   }
 }
 
-void JournalSender::note_writers(const RowKey& key, const Row& row, Put& put) const {
-  for (const auto& version : row.versions) {
-    const auto writer = version.dot.node;
-    put.writers.insert(writer);
-    if (writer != core_.config.self && core_.placement.head().roams(writer) && core_.withholding.guards(key, row))
-      put.guarded_by.insert(writer);
-  }
-}
-
-/// Rows of one put have numbers without a gap (PutCoordinator::hint). So have all that an older release has withheld.
+/// Rows of one put have numbers without a gap (PutCoordinator::hint). So have all withheld rows of old data.
 JournalSender::Put JournalSender::read_put(const std::vector<Hint>& page, std::size_t& at) const {
   Put put{{page[at].key.volume, page[at].key.partition_key, {}}};
   bool leaves_a_version = false;
@@ -331,7 +319,6 @@ JournalSender::Put JournalSender::read_put(const std::vector<Hint>& page, std::s
       put.waiting.push_back(hint);
       continue;
     }
-    if (core_.dots.level() < FormatLevel::kCopies) note_writers(hint.key, *row, put);
     put.has_blocks |= row->has_blocks();
     put.is_removal |= notes_.replaced_large.contains(hint.key);
     leaves_a_version |= row->is_live();

@@ -90,15 +90,12 @@ class JournalSender {
     bool has_blocks = false;
     bool is_removal = false;
     std::vector<Hint> waiting = {};  // further entries, which are not sent (withholding.h)
-    std::set<NodeId> writers = {};
-    std::set<NodeId> guarded_by = {};  // the other roaming hosts among these, if it has a guard; see Part::add
   };
   /// The rows of one message.
   struct Part {
     std::vector<RowsOfKey> writes;
     std::vector<Hint> hints, waiting;
     std::size_t bytes = 0;
-    std::set<NodeId> guarded_by;
     std::map<RowKey, std::size_t> ahead;  // indexes of hints
     bool is_cut = false;                  // it takes no more
     std::uint64_t front = 1;              // all entries before this number were sent, or are in it
@@ -126,7 +123,6 @@ class JournalSender {
   void add_to(Part& part, Put put);
   /// Adds the rows whose openings have waited for those of `part`, or of earlier ones.
   void take_openings(std::size_t limit, Part& part);
-  void note_writers(const RowKey& key, const Row& row, Put& put) const;
   /// Reads the put that begins at `page[at]`, and moves `at` past it.
   Put read_put(const std::vector<Hint>& page, std::size_t& at) const;
   /// Adds the puts of `page` to `part`, up to the first one that waits for `blocks`, the first blocks of the journal.

@@ -196,8 +196,7 @@ void PutCoordinator::describe(const Target& target, const std::vector<Row>& befo
   plan.body = [target](std::vector<NodeId> hint_for) -> Body {
     return WriteRows{target.volume, target.partition_key, *target.rows, target.sync, std::move(hint_for)};
   };
-  const bool may_patch = core_.dots.level() >= FormatLevel::kWriters && !core_.roams();
-  auto values = may_patch ? make_value_patches(before, *target.rows) : std::vector<ValuePatch>();
+  auto values = core_.roams() ? std::vector<ValuePatch>() : make_value_patches(before, *target.rows);
   if (!values.empty() || !target.commit.empty()) {
     plan.body_for_owner = [this, target, values = std::move(values)](bool is_whole) -> Body {
       WriteRows out{target.volume, target.partition_key, *target.rows, target.sync};
@@ -349,7 +348,7 @@ Result<PutRowResult> PutCoordinator::make_row(VolumeId volume, Shard shard, cons
     }
     if (core_.bug(PlantedBug::kRetryIsNewEvent)) made.event = {ClientId{dot->counter}, 1, dot->counter};
     auto dot_after = core_.dots.vouches_from(shard, row.context.counter_of(core_.config.self));
-    if (!horizon_.can_date() && core_.dots.level() >= FormatLevel::kWriters) {
+    if (!horizon_.can_date()) {
       core_.save(core_.new_id(), {.meta = core_.dots.note_undated()});
       dot->counter += Dot::kFirstUndated;
       dot_after += Dot::kFirstUndated;

@@ -185,7 +185,6 @@ void Replica::read_row(const Message& message, const ReadRow& read) {
   const auto origin = core_.new_id();
   const ReturnTo to{message.from, message.id};
   const auto partition = shard_of(read.key.volume, read.key.partition_key);
-  if (!read.knows_lacks && core_.lacks(partition)) return refuse(origin, to, missing());
   if (core_.holds_back(read.key, message.from) && !read.to_restore) return refuse(origin, to, not_out_yet());
   if (core_.withholding.covers(read.key)) return reply(origin, to, ReadRowReply{.lacks = true});
   auto row = core_.row(read.key);
@@ -207,7 +206,6 @@ void Replica::read_page(const Message& message, const ReadPage& read) {
   const auto origin = core_.new_id();
   const ReturnTo to{message.from, message.id};
   const auto partition = shard_of(read.volume, read.partition_key);
-  if (!read.knows_lacks && core_.lacks(partition)) return refuse(origin, to, missing());
   if (core_.has_news()) return refuse(origin, to, not_out_yet());
   auto page = core_.store.scan(read.volume, read.partition_key, read.from, read.limit);
   if (!page) return refuse(origin, to, std::move(page).error());
@@ -274,12 +272,9 @@ void Replica::read_block(const Message& message, const ReadBlock& read) {
 void Replica::sync_blocks(const Message& message, const SyncBlocks& sync) {
   const auto origin = core_.new_id();
   const ReturnTo to{message.from, message.id};
-  // A laptop of an earlier release does not say that it evicts.
-  const bool checks =
-      sync.checks || (core_.placement.head().roams(message.from) && core_.is_short_of_room(message.from));
   const auto is_sound = [&](const Digest256& hash) { return core_.store.get_block(sync.blocks.key(hash)).has_value(); };
   const auto here =
-      checks ? Result<bool>(std::ranges::all_of(sync.blocks.hashes, is_sound)) : has_all(core_, sync.blocks);
+      sync.checks ? Result<bool>(std::ranges::all_of(sync.blocks.hashes, is_sound)) : has_all(core_, sync.blocks);
   if (!here) return refuse(origin, to, here.error());
   confirm(origin, to, *here, SyncBlocksReply{*here});
 }

@@ -229,7 +229,7 @@ void AntiEntropy::fetch_left_out(const Bytes& file_id, std::uint64_t size) {
 
 Hlc AntiEntropy::reaped(const Place& place) const {
   const auto [kind, shard] = place;
-  if (kind != ItemKind::kRow || core_.dots.level() < FormatLevel::kWriters) return {};
+  if (kind != ItemKind::kRow) return {};
   return std::max(core_.floor(shard), reaped_.contains(shard) ? reaped_.at(shard) : Hlc{});
 }
 

@@ -40,18 +40,11 @@ std::uint64_t Contacts::next_departure() {
   return book_.departures;
 }
 
-std::optional<NodeId> Contacts::older_member() const {
-  for (const auto node : core_.placement.hosts()) {
-    if (core_.peers.needs_stamp(node) == 0U) return node;
-  }
-  return std::nullopt;
-}
-
 bool Contacts::may_return(NodeId node) const { return core_.placement.hosts().contains(node) && !core_.bans.has(node); }
 
 bool Contacts::may_be_kept() const {
   return core_.config.reclaim_after_ms != 0 && core_.placement.head().has_files_everywhere() &&
-         core_.placement.reading().has_files_everywhere() && !older_member();
+         core_.placement.reading().has_files_everywhere();
 }
 
 /// `has_past`: members may have learned of anything here. `clock` is above what they have sent so far.

@@ -12,8 +12,8 @@
 // Each node keeps such a record of each member that it has met. If another member has taken a later inventory, this
 // node leaves the absent one to it: that member names the trees in its own inventories.
 //
-// There is no record while a member runs a release without inventories, nor unless each host keeps all rows: an owner
-// of blocks would not learn of their versions. Blocks are then erased only while all members answer.
+// There is no record unless each host keeps all rows: an owner of blocks would not learn of their versions.
+// Blocks are then erased only while all members answer.
 //
 // Threading: none.
 #pragma once
@@ -53,8 +53,6 @@ class Contacts {
   std::vector<NodeId> keepers_of(const TreeRef& ref) const;
   /// The members for which a block with that time (Store::put_block) must stay.
   std::vector<NodeId> senders_of(std::uint64_t put_at) const;
-  /// A member that runs a release without inventories.
-  std::optional<NodeId> older_member() const;
 
  private:
   void keep_all_for(NodeId node, Hlc clock);

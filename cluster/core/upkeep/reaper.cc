@@ -26,12 +26,10 @@ bool Reaper::is_first(std::uint16_t partition) const {
   return !owners.empty() && owners.front() == core_.config.self;
 }
 
-/// An older release would give the rows back when it returns. Rows that this disk has lost may go from laptop to
-/// laptop.
+/// Rows that this disk has lost may go from laptop to laptop.
 bool Reaper::may_be_absent(NodeId keeper, Shard shard) const {
   if (core_.lacks(shard) && !core_.bug(PlantedBug::kReapWithoutAbsent)) return false;
-  return core_.dots.level() >= FormatLevel::kWriters && !core_.placement.owns(keeper, shard) &&
-         !core_.bug(PlantedBug::kReapOnlyTogether);
+  return !core_.placement.owns(keeper, shard) && !core_.bug(PlantedBug::kReapOnlyTogether);
 }
 
 /// A member that has gone, or has lost its rows, may have given a last copy to a keeper that had agreed before.

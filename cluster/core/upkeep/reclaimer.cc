@@ -66,7 +66,6 @@ SpaceView Reclaimer::view() const {
     }
   }
   if (!bears_absence() && core_.config.reclaim_after_ms != 0) out.waits_for = away();
-  out.older_member = contacts_.older_member();
   return out;
 }
 
@@ -434,8 +433,7 @@ void Reclaimer::list_trees(const Message& message, const ListTrees& of) {
   if (!page) return answer(Refusal{page.error()});
   ListTreesReply reply;
   if (!page->complete) reply.after = tree_ref_key(page->refs.back());
-  if (core_.dots.level() >= FormatLevel::kCopies)
-    reply.past_trees = page->refs.size() - std::ranges::stable_partition(page->refs, is_of_past).size();
+  reply.past_trees = page->refs.size() - std::ranges::stable_partition(page->refs, is_of_past).size();
   for (const auto& ref : page->refs) reply.trees.push_back({{}, ref.tree.level, ref.tree.root});
   // Else the asker would erase these, and anti-entropy would give them back, again and again.
   for (const auto& hash : of.blocks.hashes) {

@@ -65,7 +65,7 @@ void RowRestorer::ask(std::vector<NodeId> others) {
   if (!std::all_of(others.begin(), others.end(), healthy)) return give_up();
   const CallTerms terms{.id = core_.new_id()};
   for (const auto node : others) {
-    core_.calls.ask(restoring_->asked, node, ReadRow{restoring_->key, std::nullopt, true, true}, terms,
+    core_.calls.ask(restoring_->asked, node, ReadRow{restoring_->key, std::nullopt, true}, terms,
                     std::bind_front(&RowRestorer::answered, this));
   }
 }

@@ -49,9 +49,8 @@ bool SupersededBlocks::has(const BlockKey& key, std::uint64_t put_at) {
   constexpr std::size_t kMostVerdicts = 64;
   constexpr std::int64_t kMostVerdictMs = 2000;  // other references than those of rows change unnoticed
   const auto young_ms = core_.config.reclaim_after_ms;
-  if (key.volume != kVolumeHome || young_ms == 0 || put_at == 0 || core_.dots.level() < FormatLevel::kCopies ||
-      core_.dots.lacks_any() || !core_.placement.reading().has_files_everywhere() ||
-      (!core_.roams() && put_at + young_ms <= core_.age_ms()))
+  if (key.volume != kVolumeHome || young_ms == 0 || put_at == 0 || core_.dots.lacks_any() ||
+      !core_.placement.reading().has_files_everywhere() || (!core_.roams() && put_at + young_ms <= core_.age_ms()))
     return false;
   const BlockKey span{key.volume, key.file_id, key.span, {}};
   if (verdicts_.size() > kMostVerdicts) verdicts_.clear();

@@ -60,7 +60,6 @@ class BackupRun {
   int run();
 
  private:
-  bool may_record() const { return status_.format && status_.format->level >= number_of(FormatLevel::kCopies); }
   std::string password_file() const;
   Result<Restic> open_repository();
   Result<void> create_repository(const Restic& restic, const Error& absent);
@@ -212,10 +211,6 @@ Result<Restic::Saved> BackupRun::save(const Restic& restic) {
 bool BackupRun::tell_cluster(Result<Restic::Saved> saved) {
   const bool is_worthless = saved && is_on_same_disk_;
   if (is_worthless) saved = tl::unexpected(same_disk_error());
-  if (!may_record()) {
-    if (saved) complain("note: `kinfs status` shows backups only when all hosts are upgraded");
-    return true;
-  }
   // A backup takes hours, and `--stop` may have come meanwhile.
   for (const auto& one : read_backup_records(socket_, record_.host).value_or(std::vector<BackupRecord>())) {
     if (one.repository == record_.repository) record_ = one;
@@ -250,9 +245,6 @@ Error BackupRun::same_disk_error() const {
 }
 
 int BackupRun::run() {
-  if (options_.is_daily && !may_record())
-    return give_up(
-        {Errc::kRefused, "a daily backup needs all hosts upgraded; `kinfs status` names those that are not"});
   if (options_.is_daily && is_on_same_disk_) return give_up(same_disk_error());
   const auto lock = files_.lock();
   if (!lock) return give_up(lock.error());

@@ -10,7 +10,7 @@ namespace kinfs::daemon {
 
 /// Returns the content of the latest version from which both files stem. The paths name two versions of one conflict,
 /// in one folder of a mount. Fails with kNotFound if the files were made apart, or no host in reach has that version;
-/// with kTooLarge beyond 64 MiB; and with kUnsupported in a mount of an older release. The texts are for the user.
+/// and with kTooLarge beyond 64 MiB. The texts are for the user.
 Result<Bytes> common_ancestor(const std::string& one, const std::string& other);
 
 }  // namespace kinfs::daemon

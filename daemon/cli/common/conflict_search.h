@@ -10,8 +10,8 @@
 namespace kinfs::daemon {
 
 /// Returns the conflicts at and below `path` that this user may see, with absolute paths. A sibling stands for its
-/// conflict, and a part of a unit for the whole. Fails with kRefused outside of mounts, with kNotFound if there is no
-/// such path, and with kUnsupported in a mount of an older release.
+/// conflict, and a part of a unit for the whole. Fails with kRefused outside of mounts, and with kNotFound if there is
+/// no such path.
 Result<settle::Findings> conflicts_at(const std::string& path);
 /// Returns the conflicts of one volume, with paths that begin with `top`. For a session through a mount, `top` is a
 /// folder in a mount, and `volume` does not count. With `needs_index`, it fails instead of reading the whole tree.

@@ -10,7 +10,7 @@
 namespace kinfs::daemon {
 
 /// Runs a whole count, and shows its progress. `each` gets the named files as they come; the result has none of them,
-/// and all uncounted places. Fails as CountCall and Session::open() do, and with kUnsupported for an older daemon.
+/// and all uncounted places. Fails as CountCall and Session::open() do.
 Result<CountReport> count_copies(const std::string& socket, CountRequest request,
                                  const std::function<void(const CountedFile&)>& each);
 /// Does the same through the mount, for the files below `folder` that this user can find by listing. With `names`, it

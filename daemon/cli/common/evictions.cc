@@ -21,7 +21,7 @@ std::string one_copy_warning(const Status& status) {
 }
 
 Result<void> evict_all_volumes(const std::string& socket) {
-  constexpr std::int64_t kLearnsMs = 20'000;  // the format level and the volumes come from the other hosts
+  constexpr std::int64_t kLearnsMs = 20'000;  // the volumes come from the other hosts
   auto session = Session::open(socket);
   if (!session) return pass(std::move(session));
   Result<void> done;

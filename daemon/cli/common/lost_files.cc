@@ -36,17 +36,11 @@ Result<Status> counted_status(Session& session, std::int64_t patience_ms) {
     detail::pause_ms(kCountPollMs);
     status = session.status();
   }
-  if (!status || status->copies) return status;
-  status->lost_files.emplace();
-  if (may_have_lost_files(*status)) {
-    status->problems.push_back({Problem::Kind::kCannotTell, status->node.name, "files may have lost parts",
-                                "restart kinfsd, so that the new release counts them"});
-  }
   return status;
 }
 
 bool may_have_lost_files(const Status& status) {
-  return status.copies ? status.copies->lost + status.copies->unreachable != 0 : !status.scrub.lost_parts.empty();
+  return status.copies && status.copies->lost + status.copies->unreachable != 0;
 }
 
 std::string uncounted_words(const Status& status) {

@@ -10,7 +10,7 @@ namespace kinfs::daemon {
 /// Returns the status once the daemon has looked into its latest suspicions, or after `patience_ms`. Shows a longer
 /// wait.
 Result<Status> counted_status(Session& session, std::int64_t patience_ms);
-/// Whether a part of a file is on no host in reach. An older daemon only suspects that.
+/// Whether a part of a file is on no host in reach.
 bool may_have_lost_files(const Status& status);
 /// Says which host has failed to count its copies; empty if all have counted them, or one is doing so.
 std::string uncounted_words(const Status& status);

@@ -109,7 +109,7 @@ int give_up(const Error& error) {
 }
 
 int give_up_unreadable(const Json::exception& error) {
-  complain(fmt::format("the daemon's answer cannot be read ({}); if kinfs was upgraded, restart kinfsd", error.what()));
+  complain(fmt::format("the daemon's answer cannot be read ({})", error.what()));
   return exit_code_of(Errc::kInternal);
 }
 

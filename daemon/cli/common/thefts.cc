@@ -9,8 +9,8 @@ std::vector<std::string> gaps_of(const Status::Stolen& stolen) {
   std::vector<std::string> out;
   for (const auto& host : stolen.older_release) {
     out.push_back(
-        fmt::format("{0} runs an older release, which cannot shut {1} out: {1} can still change files through it. "
-                    "Update kinfs on {0}, or stop its kinfsd.",
+        fmt::format("{0} runs another release, so it cannot hear of the theft: {1} can still change files through it. "
+                    "Upgrade all hosts, or stop kinfsd on {0}.",
                     host, name));
   }
   for (const auto& host : stolen.not_heard) {

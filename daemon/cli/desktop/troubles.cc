@@ -93,8 +93,7 @@ Result<std::vector<Trouble>> TroubleFinder::files_at_risk(const std::string& mou
 void TroubleFinder::look_at(const std::string& mount, const std::string& socket, Troubles& out) {
   const auto status = quiet_status(mount);
   if (!status && failing_.insert(mount).second) {
-    complain(fmt::format("no notices for {} until it answers; after an upgrade, restart kinfsd and mount again. {}",
-                         printable(mount), status.error().text));
+    complain(fmt::format("no notices for {} until it answers. {}", printable(mount), status.error().text));
   }
   if (!status) return;
   failing_.erase(mount);

@@ -46,7 +46,7 @@ void print_conflict(const settle::Conflict& conflict) {
   fmt::print("\n");
 }
 
-/// For a host without a mount, or with one of an older release.
+/// For a host without a mount.
 Result<settle::Findings> conflicts_by_socket(const WalkOptions& options) {
   auto start = start_of_walk(options);
   if (!start) return pass(std::move(start));
@@ -95,8 +95,7 @@ int conflicts(const WalkOptions& options) {
   auto where = options;
   if (!where.path) where.path = usual_mount(options.socket);
   auto found = where.path ? conflicts_at(*where.path) : conflicts_by_socket(where);
-  if (where.path && !found && (found.error().code == Errc::kUnsupported || !options.path))
-    found = conflicts_by_socket(where);
+  if (where.path && !found && !options.path) found = conflicts_by_socket(where);
   if (!found) return give_up(found.error());
   const auto start = start_of_walk(where).value_or(WalkStart{});
   const bool has_any = print_conflicts(*found, start.volume, options.path ? "" : where.path.value_or(""), options.json);

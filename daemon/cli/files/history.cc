@@ -163,7 +163,7 @@ int forget(const HistoryOptions& options) {
   if (!path) return give_up(path.error());
   if (const auto is_shown = check_not_covered(path->mount, path->below); !is_shown) return give_up(is_shown.error());
   std::uint64_t forgotten = 0;
-  bool is_known = false, has_others = false, has_later_names = false, has_older_hosts = false, has_covered = false;
+  bool is_known = false, has_others = false, has_later_names = false, has_covered = false;
   std::set<std::string> away, partial, obstacles;
   // `kinfs local` has given a folder the second name before it removed the shared files.
   for (const auto& one : {*path, PastPath{path->mount, path->below.string() + ".kinfs-shared"}}) {
@@ -174,15 +174,13 @@ int forget(const HistoryOptions& options) {
     is_known |= answer.has_value();
     if (!answer && answer.error().code == Errc::kNotFound) {
       if (one.below != path->below) continue;
-      call.set_lists_snapshots(true);  // only they may still have it, and an older mount has none
+      call.set_lists_snapshots(true);  // only they may still have it
       answer = ask_past(one.mount / fs::kPastFolder, call);
-      if (!answer && answer.error().code == Errc::kUnsupported) continue;
     }
     if (!answer && one.below != path->below && one.below.filename().string().size() > fs::kMaxNameBytes) continue;
     if (!answer) return give_up(answer.error());
     forgotten += answer->told.forgotten();
     has_others |= answer->told.has_others();
-    has_older_hosts |= !answer->told.all_hosts_name_obstacles();
     has_later_names |= answer->told.has_later_names();
     has_covered |= answer->told.has_covered_names();
     away.insert(answer->told.unheard().begin(), answer->told.unheard().end());
@@ -218,8 +216,6 @@ int forget(const HistoryOptions& options) {
         "hosts keep the large files that it may still be editing, so that room is free only then. If it has edited "
         "these files meanwhile, run this again after its return.\n",
         printable(host));
-  if (has_older_hosts)
-    fmt::print("Hosts with an older release may keep bytes until their upgrade; `kinfs status` names such hosts.\n");
   if (!has_others) return partial.empty() && obstacles.empty() ? kExitDone : kExitAttention;
   return give_up({Errc::kAccess, "versions that belong to other users stay; their owners or root can forget them"});
 }

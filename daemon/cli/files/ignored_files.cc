@@ -104,7 +104,6 @@ class IgnoredSearch {
   void read_exclude(const std::string& path);
   void enter(const OpenPath& folder, const std::string& below);
   void take_lines(const OpenPath& folder, const std::string& below);
-  void find_catch_all(const std::string& below, bool is_top_of_volume);
   void add_pattern(const std::string& below, const std::string& pattern, Scope scope);
   Ignored judge(std::string_view whole_path, bool is_folder, Ignored above) const;
   /// Whether git tracks the file, or one below the folder, in a repository whose path has at least `least_bytes`.
@@ -198,7 +197,6 @@ void IgnoredSearch::enter(const OpenPath& folder, const std::string& below) {
     std::tie(level.chosen, level.all, level.has_cache_lines) = std::tie(above.chosen, above.all, above.has_cache_lines);
   }
   if (!level.files.empty()) take_lines(folder, below);
-  find_catch_all(below, below.empty() && (only_ == nullptr || mount_at(folder.path())));
 }
 
 void IgnoredSearch::take_lines(const OpenPath& folder, const std::string& below) {
@@ -233,20 +231,6 @@ void IgnoredSearch::take_lines(const OpenPath& folder, const std::string& below)
   }
   level.chosen = level.chosen.with(below, level.own);
   level.all = level.all.with(below, std::move(all));
-}
-
-void IgnoredSearch::find_catch_all(const std::string& below, bool is_top_of_volume) {
-  const auto& level = levels_.back();
-  for (const auto& file : level.files) {
-    if (!file.is_of_syncthing && !is_top_of_volume) continue;
-    for (const auto& path : {std::string(fs::kAnyFolderName), fmt::format("{0}/{0}", fs::kAnyFolderName)}) {
-      const auto lines = file.lines_against(path);
-      if (lines.empty() || !scope_by(level.chosen, below + path)) continue;
-      out_.catch_all = printable(lines.front().source) +
-                       " matches every name. Until all hosts are upgraded, that keeps the new folders of all hosts "
-                       "local, with no copy and no history";
-    }
-  }
 }
 
 /// For each program, the nearest file counts. No line takes a path out of a folder that is ignored.
@@ -394,16 +378,6 @@ IgnoredFiles find_ignored(const OpenPath& top, const LocalChoice& choice) {
 
 IgnoredFiles find_ignored(const OpenPath& top, const IgnoreFile& only) {
   return IgnoredSearch(top, {.all_lines = true}, &only).run();
-}
-
-void IgnoredFiles::adapt_to(const settle::Folder& mount) {
-  if (mount.own_host() != 0) return catch_all.clear();
-  own_folders.clear();
-  file_rules.clear();
-  own_files.clear();
-  for (auto& [below, of_folder] : patterns) {
-    for (auto& [pattern, scope] : of_folder) scope = Scope::kAllHosts;
-  }
 }
 
 void IgnoredFiles::print_patterns() const {

@@ -27,12 +27,7 @@ struct IgnoredFiles {
   std::set<std::string> trashes;
   /// By their folders. The sources of their lines are relative too, because an import renames the top.
   std::multimap<std::string, IgnoreFile> files;
-  /// Names a line that would make new folders of every name local, and says so; empty if there is none. A .gitignore
-  /// counts only at the top of a volume: further down, caches such as .venv ignore their own contents in that way.
-  std::string catch_all;
 
-  /// Below FormatLevel::kCopies, each pattern holds for all hosts. Else there is no `catch_all` to fear.
-  void adapt_to(const settle::Folder& mount);
   void print_patterns() const;
 };
 

@@ -159,17 +159,6 @@ Result<void> ImportCommand::ask_about_ignored() {
   return {};
 }
 
-Result<void> ImportCommand::adapt_patterns(const OpenPath& mount) {
-  if (local_.patterns.empty() && local_.file_rules.empty()) return {};
-  auto about = description_of(mount);
-  if (!about) return pass(std::move(about));
-  local_.adapt_to(*about);
-  if (local_.catch_all.empty()) return {};
-  return fail(Errc::kRefused, local_.catch_all +
-                                  ". Upgrade them, replace that line by the names of the folders that "
-                                  "are to be local, or add --share-ignored to share all");
-}
-
 Result<void> ImportCommand::check_owners(Target& target) const {
   // After the first copy, another owner is a change in the mount.
   if (options_.takes_cluster_owners || !record_.empty()) return {};
@@ -220,7 +209,6 @@ int ImportCommand::agree_on_plan(Target& target) {
     return give_up({to.error().code, with_cluster_paths(to.error().text, *place, directory_) +
                                          "; if you have another user number there, add `-o uidmap=THERE:HERE`"});
   }
-  if (const auto adapted = adapt_patterns(*to); !adapted) return give_up(adapted.error());
   plan_ = agreed_plan(*to, *ids);
   return plan_ ? kExitDone : kExitAttention;
 }
@@ -261,7 +249,7 @@ int ImportCommand::run() {
     return code;
   };
   // The call to the mount also proves that there is one.
-  auto ready = description_of(*to).and_then([&](const auto&) { return adapt_patterns(*to); });
+  auto ready = description_of(*to).map([](const auto&) {});
   if (ready && seed_ && seed_->roams()) ready = offer_evictions(ignore_files_, *to, asks());
   if (!ready) return stop(give_up(ready.error()));
   if (!plan_) local_.print_patterns();

@@ -37,8 +37,6 @@ class ImportCommand : public Importer {
   Result<void> check_room(std::uint64_t equal_bytes) const;
   Result<void> check_owners(Target& target) const;
   int agree_on_plan(Target& target);
-  /// Gives the patterns the scopes that the cluster knows. Fails with kRefused if one would then cover all folders.
-  Result<void> adapt_patterns(const OpenPath& mount);
   /// Prints the plan. Returns it, unless it has an obstacle or the user declines it.
   std::optional<ImportPlan> agreed_plan(const OpenPath& to, const fs::IdMap& ids) const;
 

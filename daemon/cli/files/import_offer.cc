@@ -51,7 +51,7 @@ bool find_unwanted(const IgnoreFiles& files, const OpenPath& folder, const std::
 Result<void> offer_evictions(const IgnoreFiles& files, const OpenPath& mount, bool asks) {
   if (std::ranges::none_of(files, [](const auto& one) { return one.second.is_of_syncthing; })) return {};
   const auto status = Session::through_mount(mount.path()).status();
-  if (!status || !status->format || status->format->level < number_of(FormatLevel::kCopies)) return {};
+  if (!status) return {};
   std::vector<std::string> folders;
   find_unwanted(files, mount, "", folders);
   if (folders.empty()) return {};

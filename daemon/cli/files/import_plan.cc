@@ -74,11 +74,6 @@ Result<void> check_may_add_to(const OpenPath& folder) {
                            owner, ::geteuid()));
 }
 
-bool can_make_siblings(const OpenPath& mount) {
-  const auto status = Session::through_mount(mount.path()).admin("status").value_or(Json::object());
-  return status.value("format", Json::object()).value("level", 0U) >= number_of(FormatLevel::kWriters);
-}
-
 class ImportPlanner {
  public:
   ImportPlanner(ImportPlan& out, const OpenPath& originals, const OpenPath& mount, const ImportRecord& record)
@@ -321,11 +316,9 @@ ImportPlan plan_import(const OpenPath& originals, const OpenPath& mount, const I
   ImportPlan out;
   out.equal_pairs = std::move(known);
   out.local = local;
-  out.obstacles = confine_patterns(out.local, originals, mount);
+  out.obstacles = confine_patterns(out.local, mount);
   const auto done = ImportPlanner(out, originals, mount, record).compare_folder(originals, &mount, "");
   if (!done) out.obstacles.push_back(done.error().text);
-  if (out.newer.size() + out.older.size() != 0 && !can_make_siblings(mount))
-    out.obstacles.emplace_back("files that differ need all hosts upgraded; `kinfs status` names those that are not");
   std::ranges::sort(out.newer);
   std::ranges::sort(out.older);
   std::ranges::sort(out.own);

@@ -14,7 +14,6 @@
 namespace kinfs::daemon {
 namespace {
 
-/// The daemon of an older release refuses, and gets the blocks from other hosts.
 void defer_blocks(Session& session, bool defers) { (void)session.admin("defer-blocks", {defers ? "yes" : "no"}); }
 
 class FileSeed {

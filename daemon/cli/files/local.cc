@@ -178,15 +178,9 @@ int take_ignore_file(const std::string& path, const LocalOptions& options) {
   if (!file || !about) return give_up(file ? about.error() : file.error());
   if (options.undo) return withdraw_ignore_file(*folder, *about, *file, *options.from);
   auto found = find_ignored(*folder, *file);
-  found.adapt_to(*about);
   std::erase_if(found.folders, [&](const std::string& below) {
     return OpenPath::folder(folder->path_of(below)).and_then(description_of).value_or(settle::Folder()).is_local();
   });
-  if (!found.catch_all.empty() && !found.folders.empty()) {
-    return give_up({Errc::kRefused, fmt::format("{}, also in the shared folder {}. No pattern was set; remove that "
-                                                "line. If you do want such a rule, set it with `kinfs local --name`",
-                                                found.catch_all, printable(found.folders.front()))});
-  }
   if (const auto set = set_local_patterns(*folder, found.patterns[""]); !set) return give_up(set.error());
   fmt::print("Patterns for new local folders below {} from {}: {}\n", printable(path), printable(*options.from),
              file->patterns().size());
@@ -195,7 +189,6 @@ int take_ignore_file(const std::string& path, const LocalOptions& options) {
     if (fs::is_trash_name(name) && folder->open_folder(name).and_then(check_is_local))
       note_if_trash(folder->path_of(name));
   }
-  if (!found.catch_all.empty()) complain("note: " + found.catch_all + "; --undo withdraws the patterns");
   std::vector<std::string> of_files;
   for (const auto& line : file->lines) {
     const bool has_rule = std::ranges::count(found.file_rules[""], line.pattern) != 0;

@@ -165,11 +165,8 @@ Result<void> set_local_patterns(const OpenPath& folder, const ScopedPatterns& pa
   for (const auto& [pattern, scope] : patterns) {
     if (scope == Scope::kAllHosts) of_all.push_back(pattern);
     // An exception lifts only the patterns of its scope, and its file may have lines of both.
-    if (scope == Scope::kThisHost || (pattern.starts_with('!') && about->own_host() != 0)) own.push_back(pattern);
+    if (scope == Scope::kThisHost || pattern.starts_with('!')) own.push_back(pattern);
   }
-  if (!own.empty() && about->own_host() == 0)
-    return fail(Errc::kRefused,
-                "patterns for one host need all hosts upgraded; `kinfs status` names those that are not");
   return change_patterns(folder, of_all, fs::kAllHosts, /*hold=*/true).and_then([&] {
     return change_patterns(folder, own, NodeId{about->own_host()}, /*hold=*/true);
   });

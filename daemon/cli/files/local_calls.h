@@ -46,7 +46,7 @@ fs::LocalRules rules_of(const settle::Folder& folder);
 Result<void> set_local_rule(const OpenPath& folder, const std::string& path, const fs::LocalRule& rule, bool holds);
 /// Sets or withdraws all patterns of `host`, or none. It needs no rights if nothing changes.
 Result<void> change_patterns(const OpenPath& folder, const std::vector<std::string>& patterns, NodeId host, bool hold);
-/// Sets each pattern in its scope. Fails with kRefused if the format level is too low for that.
+/// Sets each pattern in its scope.
 Result<void> set_local_patterns(const OpenPath& folder, const ScopedPatterns& patterns);
 
 }  // namespace kinfs::daemon

@@ -122,7 +122,7 @@ void LocalSurprises::operator()(Status& status, Session& session, const std::str
       if (mount != mounts.end() && mount->state != Status::Mount::State::kUp) continue;
       const auto survey = survey_for_status(session, volume, directory);
       if (survey) judge(*survey, directory, Clock::now() + kForIndexes);
-      // Other errors come from an older release, or from a mount that is closed to the user.
+      // Other errors come from a mount that is closed to the user.
       if (!survey && (survey.error().code == Errc::kUnavailable || survey.error().code == Errc::kTimeout))
         is_whole_ = false;
     }

@@ -112,12 +112,9 @@ int set_automatic(const std::string& typed, const MergeOptions& options) {
   const auto folder = OpenPath::folder(path);
   if (!folder) return give_up(folder.error());
   if (options.undo) return end_automatic(*folder, mount->directory);
-  if (::fsetxattr(folder->fd(), fs::kAutoMerge, "1", 1, XATTR_CREATE) != 0 && errno != EEXIST) {
-    if (errno != EOPNOTSUPP) return give_up(failure_at("change", path).value());
-    return give_up(
-        {Errc::kRefused, "--auto needs format level 2; `kinfs status` names the hosts that need an upgrade"});
-  }
-  if (::fsetxattr(folder->fd(), fs::kAutoMergeForCaller, "", 0, XATTR_REPLACE) != 0 && errno != ENODATA)
+  if (::fsetxattr(folder->fd(), fs::kAutoMerge, "1", 1, XATTR_CREATE) != 0 && errno != EEXIST)
+    return give_up(failure_at("change", path).value());
+  if (::fsetxattr(folder->fd(), fs::kAutoMergeForCaller, "", 0, XATTR_REPLACE) != 0)
     return give_up(failure_at("change", path).value());
   fmt::print(
       "Text files in and below {} are merged automatically where no changes overlap, if you may write to them.\n",

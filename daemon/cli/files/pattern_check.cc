@@ -1,14 +1,11 @@
 #include "daemon/cli/files/pattern_check.h"
 
-#include <fmt/format.h>
 #include <unistd.h>
 
 #include <cerrno>
-#include <filesystem>
 
 #include "fs/format/path_pattern.h"
 #include "fs/format/rule_chain.h"
-#include "storage/base/printable.h"
 
 namespace kinfs::daemon {
 namespace {
@@ -20,22 +17,18 @@ class PatternCheck {
     fs::RuleChain before, after;
     bool differ = false;
   };
-  PatternCheck(std::vector<std::string>& out, IgnoredFiles& ignored, const OpenPath& originals)
-      : out_(out), ignored_(ignored), originals_(originals.path()) {}
+  PatternCheck(std::vector<std::string>& out, IgnoredFiles& ignored) : out_(out), ignored_(ignored) {}
   Result<void> check(const OpenPath& folder, const std::string& below, const Rules& above);
 
  private:
   Rules enter(const settle::Folder& about, const std::string& below, const Rules& above) const;
   Result<void> check_name(const OpenPath& folder, const std::string& name, const std::string& below,
                           const Rules& rules);
-  /// Confines or reports the lines by which a new folder at `path` would become local.
-  void judge(const std::string& path, const std::string& words, const Rules& rules);
+  /// Confines the lines by which a new folder at `path` would become local.
+  void judge(const std::string& path, const Rules& rules);
 
   std::vector<std::string>& out_;
   IgnoredFiles& ignored_;
-  const std::filesystem::path originals_;
-  bool can_confine_ = false;
-  std::set<std::string> reported_;
 };
 
 PatternCheck::Rules PatternCheck::enter(const settle::Folder& about, const std::string& below,
@@ -50,19 +43,13 @@ PatternCheck::Rules PatternCheck::enter(const settle::Folder& about, const std::
   return {above.before.with(below, before), above.after.with(below, after), above.differ || before != after};
 }
 
-void PatternCheck::judge(const std::string& path, const std::string& words, const Rules& rules) {
+void PatternCheck::judge(const std::string& path, const Rules& rules) {
   if (rules.before.cause_of(path, fs::kAllHosts) || !rules.after.cause_of(path, fs::kAllHosts)) return;
   for (const auto& [below, file] : ignored_.files) {
-    if (!path.starts_with(below) || (path.ends_with(fs::kAnyFolderName) && (can_confine_ || !file.is_of_syncthing)))
-      continue;
+    if (!path.starts_with(below)) continue;
     for (const auto& line : file.lines_against(path.substr(below.size()))) {
-      if (!ignored_.patterns.contains(below) || !ignored_.patterns[below].contains(line.pattern)) continue;
-      if (can_confine_) ignored_.patterns[below][line.pattern] = Scope::kThisHost;
-      if (can_confine_ || !reported_.insert(line.source).second) continue;
-      out_.push_back(printable(
-          fmt::format("{} matches {}, which the cluster shares, and would keep such new folders local on all hosts; "
-                      "upgrade all hosts, remove that line, or import with --share-ignored",
-                      (originals_ / line.source).string(), words)));
+      if (ignored_.patterns.contains(below) && ignored_.patterns[below].contains(line.pattern))
+        ignored_.patterns[below][line.pattern] = Scope::kThisHost;
     }
   }
 }
@@ -77,7 +64,7 @@ Result<void> PatternCheck::check_name(const OpenPath& folder, const std::string&
   if (!st) return pass(std::move(st));
   if (!S_ISDIR(st->st_mode)) return {};
   if (::faccessat(folder.fd(), name.c_str(), R_OK | X_OK, 0) != 0 && errno == EACCES) {
-    judge(below + name, folder.path_of(name), rules);
+    judge(below + name, rules);
     return {};
   }
   return folder.open_folder(name).and_then([&](const OpenPath& inner) { return check(inner, path, rules); });
@@ -87,12 +74,10 @@ Result<void> PatternCheck::check(const OpenPath& folder, const std::string& belo
   auto about = description_of(folder);
   if (!about) return pass(std::move(about));
   if (about->is_local()) return {};
-  can_confine_ = about->own_host() != 0;
   auto names = folder.names();
   if (!names) return pass(std::move(names));
-  if (!below.empty()) judge(below.substr(0, below.size() - 1), folder.path(), above);
+  if (!below.empty()) judge(below.substr(0, below.size() - 1), above);
   const auto rules = enter(*about, below, above);
-  judge(below + fs::kAnyFolderName, "every name in " + folder.path(), rules);
   for (const auto& name : *names) {
     const auto done = check_name(folder, name, below, rules);
     if (!done && done.error().code != Errc::kNotFound) out_.push_back(done.error().text);
@@ -102,10 +87,10 @@ Result<void> PatternCheck::check(const OpenPath& folder, const std::string& belo
 
 }  // namespace
 
-std::vector<std::string> confine_patterns(IgnoredFiles& ignored, const OpenPath& originals, const OpenPath& mount) {
+std::vector<std::string> confine_patterns(IgnoredFiles& ignored, const OpenPath& mount) {
   std::vector<std::string> out;
   if (ignored.patterns.empty()) return out;
-  const auto done = PatternCheck(out, ignored, originals).check(mount, "", {});
+  const auto done = PatternCheck(out, ignored).check(mount, "", {});
   if (!done) out.push_back(done.error().text);
   return out;
 }

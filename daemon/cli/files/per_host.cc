@@ -219,9 +219,6 @@ Result<void> set_file_rules(const OpenPath& folder, const std::vector<std::strin
   if (patterns.empty()) return {};
   auto about = description_of(folder);
   if (!about) return pass(std::move(about));
-  if (about->own_host() == 0) {
-    return fail(Errc::kRefused, "files for each host need all hosts upgraded; `kinfs status` names those that are not");
-  }
   const auto host = scope == Scope::kAllHosts ? 0 : about->own_host();
   auto missing = patterns;
   for (const auto& rule : about->file_rules()) {

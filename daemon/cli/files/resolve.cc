@@ -65,14 +65,14 @@ Result<void> take_steps(const std::vector<Choice>& steps, bool only_checks) {
   return {};
 }
 
-/// Fails unless the version that stays can be read whole. An older mount cannot tell.
+/// Fails unless the version that stays can be read whole.
 Result<void> check_kept(const Choice& choice) {
   if (choice.kept == nullptr || choice.kept->size() == 0) return {};
   settle::Request request;
   request.mutable_read()->set_plain(choice.file->plain());
   *request.mutable_read()->add_siblings() = *choice.kept;
   const auto answer = call_mount_at(choice.file->folder(), request);
-  if (answer || answer.error().code == Errc::kUnsupported) return {};
+  if (answer) return {};
   return fail(answer.error().code, fmt::format("cannot keep {}: {}", sibling_words(*choice.kept), answer.error().text));
 }
 

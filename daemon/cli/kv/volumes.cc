@@ -104,8 +104,6 @@ Result<void> remove_for_files(Session& session, const VolumeOptions& options) {
     return fail(Errc::kRefused, fmt::format("volume {} {}", name, why));
   };
   if (name == kinfs::fs::kHomeName) return refuse("is part of each cluster, so it cannot be removed");
-  if (session.client().format_level() < FormatLevel::kWriters)
-    return refuse("can be removed once all hosts are upgraded; `kinfs status` names those that are not");
   auto is_used = has_files(session, name);
   if (!is_used) return pass(std::move(is_used));
   if (*is_used) return refuse("has files; remove them in a mount of it first");

@@ -62,7 +62,7 @@ Result<std::string> hand_history_over(const std::string& socket, const HandoverO
   auto report = run_handover(socket, std::move(request), &left);
   if (!report) {
     const auto& error = report.error();
-    if (options.may_drop || error.code == Errc::kUnsupported) {
+    if (options.may_drop) {
       return fmt::format(
           "the history of {} is not handed over, so removed files and old versions that only it has stay behind: {}",
           giver, error.text);
@@ -86,7 +86,7 @@ Result<void> take_history_of(const std::string& socket, const Status::Host& give
   FileList left;
   // The blocks come as those of all files do.
   auto report = run_handover(socket, {.moves_blocks = true, .giver = id_of_host(giver)}, &left);
-  if (!report && report.error().code != Errc::kUnsupported) return pass(std::move(report));
+  if (!report) return pass(std::move(report));
   if (!left.empty()) {
     complain(fmt::format("only {} keeps {} of its history, beyond the limits that `kinfs history` shows here:{}",
                          printable(giver.name), amount_words(left.amount, "version"), left.text()));

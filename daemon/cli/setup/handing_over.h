@@ -17,11 +17,9 @@ struct HandoverOptions {
   std::string way_out;        // ends a refusal
   std::optional<Status::Host> roamer = {};  // its history is meant, since it is to roam
 };
-/// Returns words for what stays behind; none if nothing does. Without `may_drop`, it fails with kRefused instead,
-/// unless an older release is the cause.
+/// Returns words for what stays behind; none if nothing does. Without `may_drop`, it fails with kRefused instead.
 Result<std::string> hand_history_over(const std::string& socket, const HandoverOptions& options);
-/// Has the daemon adopt the history of `giver`, and names the versions that do not fit. Does nothing beside an older
-/// release.
+/// Has the daemon adopt the history of `giver`, and names the versions that do not fit.
 Result<void> take_history_of(const std::string& socket, const Status::Host& giver);
 
 }  // namespace kinfs::daemon

@@ -14,14 +14,6 @@
 namespace kinfs::daemon {
 namespace {
 
-/// Says why a near host may lack files that it owns; null if there is no such sign.
-const char* doubt_about(const Status::Host& host) {
-  if (!host.is_up()) return "does not answer";
-  if (host.full) return "has a full disk";
-  if (host.incomplete) return "is incomplete";
-  return host.hints != 0 ? "lacks changes that wait here" : nullptr;
-}
-
 /// Returns the bytes for which at least one owner has room, on hosts with these `rooms`.
 std::uint64_t room_for_one_copy(std::vector<std::uint64_t> rooms, std::uint32_t copies) {
   const auto owners = std::min<std::size_t>(rooms.size(), copies);
@@ -49,12 +41,6 @@ std::string FileList::text() const {
   return amount.files <= most ? lines : fmt::format("{}\n  and {} more", lines, amount.files - most);
 }
 
-bool LastCopies::has_older_host() const {
-  return std::ranges::any_of(report.hosts, [](const CountedHost& host) {
-    return host.state == CountedHost::State::kOlder && !host.is_left_out;
-  });
-}
-
 std::string LastCopies::failures() const {
   FileList out;
   for (const auto& place : report.uncounted) {
@@ -80,7 +66,7 @@ Result<LastCopies> count_last_copies(const std::string& socket, const CountReque
 
 Result<void> check_room_for(const LastCopies& last, const std::string& host, std::uint64_t stored_bytes,
                             std::uint32_t copies) {
-  if (last.shared.empty() || last.has_older_host()) return {};
+  if (last.shared.empty()) return {};
   const auto stays = [](const CountedHost& one) { return !one.is_left_out && !one.is_leaving; };
   // Without a near host, all hosts count as near.
   const bool has_near =
@@ -106,8 +92,6 @@ std::string loss_words(const std::string& socket, const std::string& host, bool 
   const auto last =
       count_last_copies(socket, is_gone ? CountRequest() : CountRequest{.without = {host}}, FileList::kAll);
   if (!is_gone && !last && last.error().code == Errc::kNotFound) return loss_words(socket, host, true);
-  if (last ? last->has_older_host() : last.error().code == Errc::kUnsupported)
-    return "a host runs an older release, so kinfs cannot count whether files are lost";
   if (!last) return "cannot count whether files are lost; run `kinfs copies` later: " + last.error().text;
   const auto left_out = std::ranges::find_if(last->report.hosts, &CountedHost::is_left_out);
   const auto& name = left_out != last->report.hosts.end() ? left_out->name : host;  // `host` may be an id
@@ -143,25 +127,6 @@ std::string unsent_words(const Status& status) {
     return "it has unsent changes; run `kinfs sync` first";
   if (auto words = withheld_words(status); !words.empty()) return words;
   return status.tasks.empty() ? "" : "the members are changing; `kinfs status` shows when that has ended";
-}
-
-std::string other_owners_words(const Status& status) {
-  std::size_t near = 0;
-  std::vector<std::string> doubts;
-  for (const auto& host : status.hosts) {
-    if (host.roaming) continue;
-    ++near;
-    const auto* doubt = host.is_self ? nullptr : doubt_about(host);
-    if (doubt != nullptr) doubts.push_back(fmt::format("{} {}", host.name, doubt));
-  }
-  // At worst, this host and all hosts in doubt own the same file.
-  const auto owners = std::min<std::size_t>(near, status.quorum.n);
-  const std::size_t own = status.node.roaming ? 0 : 1;
-  if (own + doubts.size() < owners) return {};
-  if (near == own)
-    return "it is the only near host, and a roaming host may lack files; `kinfs not-here` lists them there";
-  if (owners == own) return "this cluster keeps one copy of each file";
-  return fmt::format("{}; correct that, and run `kinfs sync` first", fmt::join(doubts, ", "));
 }
 
 }  // namespace kinfs::daemon

@@ -36,8 +36,6 @@ struct LastCopies {
   CountReport report;
   FileList shared, local;  // that are at stake; the former with snapshots, and with one line for all keys
   FileList broken;         // that no host is known to have whole
-  /// Whether a host that stays could not be counted, so that `shared` may name too much.
-  bool has_older_host() const;
   /// Returns a line for each place that an error has kept from the count, as FileList::text() does.
   std::string failures() const;
 };
@@ -56,8 +54,5 @@ std::string lost_words(const FileList& files, const CountReport& report);
 
 /// Says why the host may have changes that no count can find, such as removals; else returns nothing.
 std::string unsent_words(const Status& status);
-/// Stands in for the count beside an older release. Says why the host may have the only copy of a shared file. Returns
-/// nothing if each file has another owner that is up, and is not known to lack anything.
-std::string other_owners_words(const Status& status);
 
 }  // namespace kinfs::daemon

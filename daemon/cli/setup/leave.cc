@@ -67,10 +67,10 @@ Result<std::vector<std::string>> prepare_departure(const std::string& socket, co
     return out;
   auto last = count_last_copies(socket, {.without = {status.node.id}, .intent = CountRequest::Intent::kGiveUp},
                                 FileList::kSome);
-  if (!last && last.error().code != Errc::kUnsupported) return pass(std::move(last));
-  if (auto good = last ? check_can_leave(*last, status) : Result<void>(); !good) return pass(std::move(good));
-  if (last && !last->broken.empty()) out.push_back("even with this host, " + lost_words(last->broken, last->report));
-  if (const auto failures = last ? last->failures() : ""; !failures.empty())
+  if (!last) return pass(std::move(last));
+  if (auto good = check_can_leave(*last, status); !good) return pass(std::move(good));
+  if (!last->broken.empty()) out.push_back("even with this host, " + lost_words(last->broken, last->report));
+  if (const auto failures = last->failures(); !failures.empty())
     out.push_back("these places could not be counted; run `kinfs copies` on another host:" + failures);
   auto left = hand_history_over(
       socket,

@@ -97,12 +97,11 @@ Result<void> prepare_roaming(const std::string& socket, Session& session, const 
       std::ranges::count(hosts, false, &Status::Ring::Share::roaming) == 1)
     return {};
   auto last = count_last_copies(socket, {.without = {id}}, FileList::kSome);
-  if (!last) return last.error().code == Errc::kUnsupported ? Result<void>() : pass(std::move(last));
+  if (!last) return pass(std::move(last));
   auto fits = check_room_for(*last, host->name, id == status->node.id ? status->disk.block_bytes : UINT64_MAX,
                              status->quorum.wanted);
   if (!fits) return fits;
-  const bool is_upgraded = status->format && status->format->level >= number_of(FormatLevel::kCopies);
-  return hand_roamers_history_over(socket, id, drops_history || !is_upgraded);
+  return hand_roamers_history_over(socket, id, drops_history);
 }
 
 int change(const NodesOptions& options, Session& session, const Json& ring, const std::string& socket) {

@@ -28,13 +28,11 @@ struct DiskRisks {
   void add_doubt(const std::string& why) {
     if (!why.empty()) words.push_back("this host may have the only copy of some files: " + printable(why));
   }
-  void add_count(const LastCopies& last, const Status& status);
+  void add_count(const LastCopies& last);
 };
 
-void DiskRisks::add_count(const LastCopies& last, const Status& status) {
-  if (!last.shared.empty() && last.has_older_host()) {
-    add_doubt(other_owners_words(status));
-  } else if (!last.shared.empty()) {
+void DiskRisks::add_count(const LastCopies& last) {
+  if (!last.shared.empty()) {
     words.push_back(fmt::format("this host has the only copy in reach of {}:{}", amount_words(last.shared.amount),
                                 last.shared.text()));
     for (const auto& host : last.report.hosts) {
@@ -64,9 +62,9 @@ DiskRisks risks_of_refill(const Config& config, std::uint64_t most) {
   const auto last =
       count_last_copies(config.socket, {.without = {status->node.id}, .intent = CountRequest::Intent::kGiveUp}, most);
   if (last) {
-    out.add_count(*last, *status);
+    out.add_count(*last);
   } else {
-    out.add_doubt(last.error().code == Errc::kUnsupported ? other_owners_words(*status) : last.error().text);
+    out.add_doubt(last.error().text);
   }
   out.add_doubt(unsent_words(patient_status(config).value_or(*status)));
   return out;
@@ -102,8 +100,7 @@ Result<void> DiskSeal::check(bool force) {
   const auto again = sealed_.and_then([this](const Json&) { return session_->admin(kSealCommand); });
   if (again && again->value("was_sealed", false)) return {};
   const std::string words = "kinfsd may have taken writes since the count, which only the old disk has; ";
-  const bool is_older = !again && again.error().code == Errc::kUnsupported;
-  if (!force && !is_older) return fail(Errc::kRefused, words + "run this again");
+  if (!force) return fail(Errc::kRefused, words + "run this again");
   complain(words + "keep that disk");
   return {};
 }
@@ -142,7 +139,7 @@ void name_lost_with_disk(const Config& config) {
   if (status && status->node.roaming) return;  // the near hosts have all that it has sent
   const auto last = count_last_copies(config.socket, {}, FileList::kAll);
   if (last && !last->broken.empty()) complain("without the old disk, " + lost_words(last->broken, last->report));
-  if (!is_filled || !last || !last->failures().empty() || last->has_older_host())
+  if (!is_filled || !last || !last->failures().empty())
     complain("not all files can be counted yet; after `kinfs sync`, `kinfs copies` names any that are lost");
 }
 

@@ -132,10 +132,8 @@ bool roams(const Config& config) {
 
 void say_how_it_works(bool is_to_roam, const Config& config, const cluster::Invitation& invitation) {
   if (is_to_roam && !roams(config)) {
-    return complain(
-        fmt::format("{0} does not roam: {1} runs an older release, or {0} joined without --roaming. Once all hosts "
-                    "are updated, run `kinfs nodes {0} --roaming yes`",
-                    config.name, invitation.host));
+    return complain(fmt::format(
+        "{0} does not roam, since it has joined without --roaming; run `kinfs nodes {0} --roaming yes`", config.name));
   }
   if (is_to_roam)
     fmt::print(

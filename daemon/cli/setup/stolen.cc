@@ -66,11 +66,6 @@ int shut_out(const std::string& socket, const std::string& host) {
   if (!session) return give_up(session.error());
   auto status = session->status();
   if (!status) return give_up(status.error());
-  if (!status->stolen) {
-    return give_up({Errc::kUnsupported,
-                    "the kinfsd of this host is of an older release, which cannot shut a host out: update kinfs and "
-                    "restart kinfsd, or run this command on another member"});
-  }
   const auto banned = session->change_member({host, cluster::ChangeMemberRequest::Change::kBan, false, 1, ""});
   if (!banned) return give_up(banned.error());
   std::optional<Status::Stolen> stolen;

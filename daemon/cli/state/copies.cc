@@ -52,7 +52,7 @@ Json counted_json(const CountedFile& file) {
 }
 
 Json counted_json(const CountReport& report, bool is_in_order) {
-  static constexpr std::array kStates{"counted", "away", "not_counted"};
+  static constexpr std::array kStates{"counted", "away"};
   Json out{
       {"in_order", is_in_order}, {"wanted", report.wanted}, {"hosts", Json::array()}, {"not_counted", Json::array()}};
   for (const auto& host : report.hosts) {
@@ -92,7 +92,6 @@ void print_uncounted(const CountReport& report) {
     const auto name = printable(host.name);
     if (host.state == CountedHost::State::kAway)
       fmt::print("{} is away, and counts by its last word. Files that it has not sent are not counted.\n", name);
-    if (host.state == CountedHost::State::kOlder) fmt::print("{} runs an older release, and is not counted.\n", name);
     if (host.is_leaving) fmt::print("{} is about to give up its copies.\n", name);
     if (host.unsent != 0)
       fmt::print("{} has {} to send; run `kinfs sync` there, and count again.\n", name, changes_words(host.unsent));
@@ -130,7 +129,7 @@ std::string verdict_of_count(const CountReport& report, const CopyAmount& unfoun
                        amount_words(amount));
   if (is_partial_count(report)) return "The counted files are in order, but the count is incomplete.";
   if (!gone.empty()) return fmt::format("Without {}, no counted file would be lost.", gone);
-  if (report.sum(&CopyTally::unknown).files != 0) return "Count again when all hosts are upgraded.";
+  if (report.sum(&CopyTally::unknown).files != 0) return "Count again when all hosts are up.";
   if (report.files.one.files + report.snapshots.one.files + report.keys.one.files != 0)
     return "One copy is all that the near hosts are to keep, so this is in order. A file is safe only with two.";
   return report.local.one.files != 0 ? "All files have their copies; a local file has only one."

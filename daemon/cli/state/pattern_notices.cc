@@ -14,7 +14,6 @@ void add_pattern_notices(Status& status, const std::string& socket) {
     if (problem.kind == Problem::Kind::kLocalPattern) notices.push_back(problem.way_out);
   }
   if (!status.patterns || status.patterns->empty()) return;
-  const bool is_upgraded = status.format && status.format->level >= number_of(FormatLevel::kCopies);
   const auto tops = mounted_volumes(socket);
   const auto in_mount = [&tops](const std::string& path) {
     const auto [volume, below] = fs::split_volume(path);
@@ -25,9 +24,8 @@ void add_pattern_notices(Status& status, const std::string& socket) {
       notices.push_back(fmt::format(
           "the pattern {0} of {1} covers the shared folder {2}, and keeps such new folders of all hosts local, with no "
           "copy and no history; to withdraw it, run `kinfs local --undo --name {0} {1}`. If it is a line of one "
-          "device's ignore file, first {3}run `kinfs local --from FILE` there",
-          pasteable(one.pattern), in_mount(one.folder), in_mount(*one.covers),
-          is_upgraded ? "" : "upgrade all hosts, and "));
+          "device's ignore file, first run `kinfs local --from FILE` there",
+          pasteable(one.pattern), in_mount(one.folder), in_mount(*one.covers)));
     }
     for (const auto& path : one.local) {
       notices.push_back(fmt::format(

@@ -44,7 +44,7 @@ int scrub(const ScrubOptions& options) {
   auto before = session->admin("scrub").and_then(scrub_from);
   if (!before) return give_up(before.error());
   const auto of_local = session->admin("scrub-local");
-  if (!of_local && of_local.error().code != Errc::kUnsupported) return give_up(of_local.error());
+  if (!of_local) return give_up(of_local.error());
   auto after = follow(socket, *before);
   if (!after) return give_up(after.error());
   const auto lost = after->beyond_repair;

@@ -77,23 +77,12 @@ void print_space(std::FILE* out, const Status& s, const std::string& self) {
   }
   const auto& away = space.waits_for;
   if (away.empty()) return;
-  const auto older = space.older_host.value_or("");
-  fmt::print(out, "space kept        all of it, until {} {} back; {}\n", fmt::join(away, ", "),
-             away.size() == 1 ? "is" : "are",
-             older.empty() ? "see \"Disk space\" in kinfs(7)" : older + " runs an older kinfs: upgrade it");
+  fmt::print(out, "space kept        all of it, until {} {} back; see \"Disk space\" in kinfs(7)\n",
+             fmt::join(away, ", "), away.size() == 1 ? "is" : "are");
 }
 
 void print_format(std::FILE* out, const Status& s) {
-  if (!s.format) return;  // an older daemon
-  const auto& format = *s.format;
-  const auto level = format.level;
-  const auto latest = format.latest;
-  fmt::print(
-      out, "format level      {}{}\n", level,
-      level < latest ? fmt::format("; it rises to {} when all hosts and their mounts can read that", latest) : "");
-  for (const auto& one : format.behind) {
-    fmt::print(out, "                  {} {}\n", printable(one.host), one.reason);
-  }
+  for (const auto& one : s.format.behind) fmt::print(out, "upgrade           {} {}\n", printable(one.host), one.reason);
 }
 
 void print_damage(std::FILE* out, const Status& s, const std::string& self) {
@@ -151,9 +140,7 @@ void print_lost(std::FILE* out, const Status& s) {
 }
 
 void print_copies(std::FILE* out, const Status& s) {
-  if (!s.copies) return;  // an older daemon
-  if (const auto& hosts = s.copies->not_counted; !hosts.empty())
-    fmt::print(out, "not counted       the copies on {}, until kinfs is upgraded there\n", fmt::join(hosts, ", "));
+  if (!s.copies) return;
   if (const auto& local = s.copies->local; local.files != 0) {
     fmt::print(out, "local folders     {} ({}){}, on {} alone and without a history\n",
                count_words(local.files, "file", "files"), bytes_words(local.bytes),
@@ -162,7 +149,7 @@ void print_copies(std::FILE* out, const Status& s) {
 }
 
 void print_backups(std::FILE* out, const Status& s) {
-  if (!s.backups) return;  // an older daemon
+  if (!s.backups) return;
   if (s.backups->empty()) fmt::print(out, "backup            none; `kinfs backup REPOSITORY` makes one\n");
   for (const auto& one : *s.backups) {
     const auto when =
@@ -209,7 +196,9 @@ void print_members(std::FILE* out, const Status& s, const std::string& self) {
     fmt::print(out, "members           {} is no longer a member, and serves no files\n", self);
   } else if (!cluster.has_all_names && s.tasks.empty()) {
     fmt::print(out, "names             {} has only its share of the names, so it cannot work while it is cut off; {}\n",
-               self, cluster.by_invitation ? "upgrade all hosts" : "a cluster that `kinfs init` has made can");
+               self,
+               cluster.by_invitation ? "the rest comes once the first near host is up"
+                                     : "a cluster that `kinfs init` has made can");
   }
   if (const auto words = size_limit_words(s.hosts.size()); !words.empty())
     fmt::print(out, "members           {}\n", words);
@@ -287,8 +276,7 @@ void print_own_copy(std::FILE* out, const Status& s, const std::string& self) {
 
 /// Whether a host without problems has counted two copies of each file.
 bool has_two_copies(const Status& s) {
-  return s.quorum.n > 1 && s.only_here == 0 && !s.alone_since && s.copies && s.copies->not_counted.empty() &&
-         s.copies->local.files == 0;
+  return s.quorum.n > 1 && s.only_here == 0 && !s.alone_since && s.copies && s.copies->local.files == 0;
 }
 
 void print_verdict(std::FILE* out, const Status& s) {
@@ -308,7 +296,7 @@ void print_verdict(std::FILE* out, const Status& s) {
 }
 
 void print_line(std::FILE* out, const Status& s) {
-  if (!s.line) return;  // an older daemon
+  if (!s.line) return;
   const auto& line = *s.line;
   const auto limit = [](const auto& rate) { return rate ? "at most " + bytes_words(*rate) + "/s" : "at full speed"; };
   fmt::print(out, "traffic           {} sent and {} received since kinfsd started\n", bytes_words(line.bytes_sent),

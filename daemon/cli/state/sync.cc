@@ -135,9 +135,7 @@ class AmongLaptops {
  public:
   Left operator()(const Status& status, Session& session) {
     const auto up = others_up(status);
-    if (up.empty() || !status.node.roaming || !std::ranges::all_of(up, is_roaming) || !status.format ||
-        status.format->level < number_of(FormatLevel::kWriters))
-      return {};
+    if (up.empty() || !status.node.roaming || !std::ranges::all_of(up, is_roaming)) return {};
     const auto answer = session.admin("catch-up", since_);
     if (!answer) return {answer.error().text, true};
     since_ = {answer->at("since").get<std::string>()};
@@ -199,9 +197,7 @@ Left left_to_get(const Status& status, std::map<std::string, std::uint64_t>& ans
   Left left;
   for (const auto& h : up) {
     const auto& name = h.name;
-    // An older release says only what it keeps for all others, which may be for those that are away.
-    const auto for_all = up.size() + 1 < status.hosts.size() ? 0 : h.keeps_for_others;
-    if (const auto kept = h.keeps_for_this.value_or(for_all); kept != 0) {
+    if (const auto kept = h.keeps_for_this.value_or(0); kept != 0) {
       return waiting_for("receiving changes from " + name, kept, full_among(status, {status.node.name, name}),
                          received);
     }
@@ -215,7 +211,6 @@ class CatchingUp {
  public:
   Left operator()(const Status& status, Session& session) {
     const auto answer = session.admin("catch-up", since_);
-    if (!answer && answer.error().code == Errc::kUnsupported) return {};  // the daemon of an older release
     if (!answer) return {answer.error().text, true};
     since_ = {answer->at("since").get<std::string>()};
     // `status` is older than the answer, so the first answer without hosts is not the end.

@@ -67,7 +67,7 @@ Task<Unit> Census::ask(std::size_t witness) {
   auto asking = ask_peer<HoldingsCall>(own_.calls, own_.node, host.node, std::move(request), kHoldingsTimeoutMs);
   auto got = co_await asking;
   if (got && got->size() != asked.size()) got = fail(Errc::kInvalid, "the answer is malformed");
-  if (!got) host.failed(got.error());
+  if (!got) host.failed();
   for (std::size_t i = 0; got && i < asked.size(); ++i) {
     auto& [extent, node] = (*got)[i];
     auto& question = *asked[i];

@@ -52,7 +52,7 @@ Task<Unit> CopyCount::ask_for_sums(Witness* witness) {
       ask_peer<WordCall>(parts_.own.calls, parts_.own.node, witness->node, {.wants_sums = true}, kSumsTimeoutMs);
   auto got = co_await asking;
   if (!got) {
-    witness->failed(got.error());
+    witness->failed();
     co_return Unit{};
   }
   witness->host.state = CountedHost::State::kCounted;
@@ -98,11 +98,10 @@ Task<Result<Unit>> CopyCount::begin() {
 void CopyCount::judge(CountedFile file, const Copies& copies, const std::vector<Witness>& witnesses) {
   using enum Standing;
   const bool has_enough = file.kind == CountedFile::Kind::kLocal ? copies.known != 0 : copies.near >= report_.wanted;
-  const bool is_uncounted = !has_enough && has_state(witnesses, CountedHost::State::kOlder);
   file.copies = copies.known;
   file.standing = copies.known == 0 ? kNone : copies.known == 1 ? kOne : has_enough ? kAll : kFewer;
-  if (is_uncounted || (copies.known == 0 && has_state(witnesses, CountedHost::State::kAway))) file.standing = kUnknown;
-  file.is_at_risk = !has_enough && !is_uncounted;
+  if (copies.known == 0 && has_state(witnesses, CountedHost::State::kAway)) file.standing = kUnknown;
+  file.is_at_risk = !has_enough;
   file.is_at_stake = copies.is_at_stake;
   add_to_report(file, report_);
   const bool is_meant = file.path == request_.path || file.path.starts_with(request_.path + kOwnHostWords);

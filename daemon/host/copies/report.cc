@@ -65,7 +65,6 @@ void CopyService::report_others(Status& status) const {
   for (const auto& [id, other] : words_.others()) {
     const auto& name = other.host.name;
     const auto& word = other.word;
-    if (other.host.state == CountedHost::State::kOlder) copies.not_counted.push_back(name);
     if (!other.answers()) continue;
     if (word.is_counting && !other.host.roams) {
       copies.counting |= !word.has_failed;

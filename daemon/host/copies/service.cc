@@ -49,7 +49,6 @@ void CopyService::saved(const Batch& batch) {
 }
 
 void CopyService::save(bool last) {
-  if (!may_store()) return;
   parts_.damage.save_to(parts_.store);
   words_.save_to(parts_.store, last);
 }
@@ -72,7 +71,7 @@ void CopyService::look() {
   auto peers = node.peers();
   for (auto& peer : peers) {
     peer.suspected |= !is_member();  // members answer no other host
-    if (!peer.suspected && peer.owes_us.value_or(0) != 0) receiving_ms_ = now_ms;
+    if (!peer.suspected && peer.owes_us != 0) receiving_ms_ = now_ms;
   }
   if (node.lacks_blocks() || node.incomplete() != 0 || node.layouts().changing()) receiving_ms_ = now_ms;
   words_.say(word());

@@ -1,7 +1,5 @@
 // Counts copies: all the time for the status (watch.h), and on request for commands (count.h).
 //
-// Below FormatLevel::kCopies it stores neither damage nor words.
-//
 // Threading: the thread of the host.
 #pragma once
 
@@ -61,7 +59,6 @@ class CopyService : public Service {
   };
   using ForUser = std::optional<settle::UserCount>;
   bool is_member() const;
-  bool may_store() const { return parts_.node.format_level() >= FormatLevel::kCopies; }
   CopyService* local() const { return local_().value_or(nullptr); }
   /// Has the host of local folders read all of its data. The status says that it counts until then.
   void scrub_local();

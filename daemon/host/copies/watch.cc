@@ -206,19 +206,14 @@ void CopyWatch::end_census() {
 }
 
 CopyWatch::Verdict CopyWatch::verdict_on_missing(const Bytes& key, const Finding& found, FilePaths& paths) const {
-  const auto any_is = [this](CountedHost::State state) {
-    return std::ranges::any_of(pass_->census->witnesses(),
-                               [state](const Witness& one) { return one.host.state == state; });
-  };
   const bool has_all_names = index_.is_built() && own_.node.keeps_all_files();
   if (has_all_names && !paths.of(found.file) && own_.node.incomplete() == 0) return Verdict::kUndecided;
-  if (any_is(CountedHost::State::kOlder) && !unreadable_.contains(found.file.version.tree->file_id))
-    return Verdict::kUndecided;
   const auto before = findings_.find(key);
   bool was_lost = before != findings_.end() && before->second.verdict == Verdict::kLost;
   for (const auto& [node, other] : words_.others())
     was_lost |= std::ranges::binary_search(other.word.lost, FilePart::of(*found.file.version.tree));
-  return any_is(CountedHost::State::kAway) && !was_lost ? Verdict::kUnreachable : Verdict::kLost;
+  const bool has_all_words = std::ranges::all_of(pass_->census->witnesses(), &Witness::answers);
+  return !has_all_words && !was_lost ? Verdict::kUnreachable : Verdict::kLost;
 }
 
 void CopyWatch::keep(const Bytes& key, Finding found) {

@@ -22,7 +22,7 @@ class CopyWatch {
  public:
   enum class Verdict : std::uint8_t {
     kLacked,       // this host lacks a block that it owns, and another one has it
-    kUndecided,    // a host of an older release may have the block, or no name leads to the file
+    kUndecided,    // no name leads to the file
     kUnreachable,  // only a host that is away may have the block
     kLost,         // each host has said that it lacks the block
   };

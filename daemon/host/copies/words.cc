@@ -84,12 +84,12 @@ void CopyWords::answered(NodeId node, std::optional<Result<WordResponse>> got) {
   auto& state = exchanges_.at(node);
   auto& other = others_.at(node);
   state.is_under_way = false;
-  if (!got || (!*got && got->error().code != Errc::kUnsupported)) {
+  if (!got || !*got) {
     state.has_news = state.is_due = true;
     return;
   }
-  if (state.is_up) other.host.state = *got ? CountedHost::State::kCounted : CountedHost::State::kOlder;
-  auto word = std::move(*got).value_or(WordResponse()).word;
+  if (state.is_up) other.host.state = CountedHost::State::kCounted;
+  auto word = std::move((*got)->word);
   if (word.is_counting) std::tie(word.missing, word.lost) = std::tie(other.word.missing, other.word.lost);
   other.word.lacked_files = word.lacked_files;  // grows with each new file while that host is full
   if (word != other.word) ++changes_;

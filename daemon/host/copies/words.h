@@ -63,9 +63,7 @@ struct Witness {
   std::vector<std::uint64_t> sums;  // empty: not asked for
   bool answers() const { return host.state == CountedHost::State::kCounted; }
   /// A call to the host has failed.
-  void failed(const Error& error) {
-    host.state = error.code == Errc::kUnsupported ? CountedHost::State::kOlder : CountedHost::State::kAway;
-  }
+  void failed() { host.state = CountedHost::State::kAway; }
   /// These are stored.
   static auto fields(auto& v) { return std::tie(v.node, v.word, v.heard.value, v.horizon.value); }
 };

@@ -25,7 +25,7 @@ std::optional<std::vector<NodeId>> HistoryAudit::witnesses() const {
 }
 
 void HistoryAudit::tick() {
-  if (is_stepping_ || host_.node().format_level() < FormatLevel::kCopies) return;
+  if (is_stepping_) return;
   if (const auto epoch = host_.history().epoch(); std::exchange(epoch_, epoch) != epoch) {
     next_stamp_ = 0;
     due_ms_ = env_.mono_ms() + kAuditDelayMs;

@@ -40,7 +40,7 @@ Result<Bytes> ForkLog::dismiss() {
 void ForkLog::changing(const RowKey& key, const Row& before, const Row& after) {
   const auto directory = fs::directory_of(key.partition_key);
   const auto name = fs::name_of(key.sort_key);
-  if (!directory || name.empty() || node_.format_level() < FormatLevel::kCopies) return;
+  if (!directory || name.empty()) return;
   const auto* proof = fs::proof_of_fork(before, after);
   if (proof == nullptr || std::ranges::count(forks_, proof->host, &Fork::host) >= kMostForksOfHost) return;
   Fork fork{proof->host, {*directory, std::string(name)}};

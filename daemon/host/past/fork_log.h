@@ -1,5 +1,5 @@
 // Remembers the files in which this host has met the proof of a fork (fs/merge/forks.h), and reports them until an
-// admin dismisses them. It begins at format level 4, since the versions of older releases may look like such a proof.
+// admin dismisses them.
 //
 // Threading: the thread of the node.
 #pragma once

@@ -64,13 +64,7 @@ Task<bool> HistoryHandover::lend(History::Loan loan) {
   co_return answers.has_value() && !is_last;
 }
 
-Result<void> HistoryHandover::check_level() const {
-  if (host_.node().format_level() >= FormatLevel::kCopies) return {};
-  return fail(Errc::kUnsupported, "not all hosts are upgraded; see kinfs-upgrade(7)");
-}
-
 Task<Result<AdoptResponse>> HistoryHandover::adopt(AdoptRequest request) {
-  if (auto good = check_level(); !good) co_return pass(std::move(good));
   if (host_.copies().is_leaving()) co_return fail(Errc::kRefused, "it gives up its own disk");
   auto& history = host_.history();
   adopts_until_ms_ = env_.mono_ms() + kAdoptTimeoutMs;
@@ -169,7 +163,6 @@ Task<std::vector<bool>> HistoryHandover::count_blocks(const std::vector<Heir>* h
 }
 
 Task<Result<HandoverReport>> HistoryHandover::hand_over(HandoverRequest request) {
-  if (auto good = check_level(); !good) co_return pass(std::move(good));
   if (request.giver != NodeId{}) {
     auto asking = ask_peer<HandBackCall>(host_.peers(), host_.node(), request.giver, request, 2 * kAdoptTimeoutMs);
     auto got = co_await asking;

@@ -53,7 +53,6 @@ class HistoryHandover : public Service {
   using Heir = HandoverRequest::Heir;
   using Offers = std::vector<OfferedRecord>;
   Task<bool> lend(History::Loan loan);
-  Result<void> check_level() const;
   Task<Result<AdoptResponse>> adopt(AdoptRequest request);
   Task<Result<std::vector<Adoption>>> ask(Heir* heir, AdoptRequest request);
   Task<Result<std::vector<Adoption>>> offer_to(Heir* heir, const Offers* offers, bool is_last, std::int64_t days = 0);

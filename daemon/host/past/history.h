@@ -81,7 +81,7 @@ class History {
   std::int64_t limit_changes() const { return limit_changes_; }
   /// Other hosts have the blocks of this history too. Each block stays while one of its owners has room.
   PastOwners& owners() { return owners_; }
-  /// Sets the least room of the others. It limits all blocks until owners() has a layout: older releases shed none.
+  /// Sets the least room of the others. It limits all blocks until owners() has a layout.
   void set_others_room(const PastRoom& room, bool is_full) { others_room_ = room, is_other_full_ = is_full; }
   /// The versions that these members saw last do not expire: each may become the ancestor of a conflict.
   void set_absent(std::set<NodeId> members, std::int64_t wall_ns) { calendar_.set_absent(std::move(members), wall_ns); }

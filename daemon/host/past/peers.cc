@@ -107,7 +107,7 @@ PastRoom PastPeers::block_room() const {
   PastRoom out;
   for (const auto& [id, other] : others_) {
     if (!other.peer.is_up || !other.peer.is_near) continue;
-    // A host of an older release only says when its disk is full.
+    // Until a host has told its room, only a full disk is known.
     const auto room = other.room.value_or(PastRoom{other.peer.is_full ? 0 : UINT64_MAX});
     out = {std::min(out.bytes, room.bytes), std::min(out.full_bytes, room.full_bytes)};
   }

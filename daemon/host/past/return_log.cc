@@ -42,7 +42,6 @@ void ReturnLog::changing(const RowKey& key, const Row& before, const Row& after)
   const auto directory = fs::directory_of(key.partition_key);
   const auto name = fs::name_of(key.sort_key);
   if (!directory || name.empty() || (name.front() == '/' && name != fs::kBodyName)) return;
-  if (client_.format_level() < FormatLevel::kCopies) return;
   Hlc reaped;
   for (const auto& version : after.versions) {
     if (!before.context.covers(version.event)) reaped = std::max(reaped, reaped_until_(key, version.dot.node));

@@ -54,7 +54,6 @@ void PastService::report(Status& status) const {
 void PastService::serve(const Call& call, const fs::PastQuestion& question, const Respond<fs::AnyPastCall>& respond) {
   if (call.caller == Caller::kPeer) return respond(answer_peer(call, question));
   if (question.host.empty()) return respond(answer(question));
-  if (!may_send()) return respond(fail(Errc::kUnavailable, "other hosts are asked only from format level 2 on"));
   peers_.ask(question, env_.mono_ms(), respond);
 }
 
@@ -74,7 +73,7 @@ Result<Bytes> PastService::answer(const fs::PastQuestion& question) {
     case fs::PastHostsCall::kVerb:
       if (question.is_for_rows && node_.keeps_all_files()) return fs::PastHostsCall::encode_response({});
       look_at_others();
-      return fs::PastHostsCall::encode_response(may_send() ? peers_.names() : std::vector<std::string>());
+      return fs::PastHostsCall::encode_response(peers_.names());
     case fs::PastListCall::kVerb:
       return list(question).map(fs::PastListCall::encode_response);
     case fs::PastMassChangesCall::kVerb:
@@ -100,7 +99,7 @@ Result<Bytes> PastService::answer(const fs::PastQuestion& question) {
       return fs::PastNamesCall::encode_response(names);
     }
     default:
-      return fail(Errc::kUnsupported, "this question about the history is not known here; upgrade this host");
+      return fail(Errc::kUnsupported, "this question about the history is not known here");
   }
 }
 
@@ -240,13 +239,11 @@ PastRoom PastService::room_for_others() const {
 /// A start may have found a new or a repaired disk.
 std::int64_t PastService::term() const { return started_ns_ + history_.limit_changes(); }
 
-bool PastService::all_shed() const {
-  return node_.format_level() >= FormatLevel::kCopies && bug_ != cluster::PlantedBug::kLeastRoom;
-}
+bool PastService::all_shed() const { return bug_ != cluster::PlantedBug::kLeastRoom; }
 
 void PastService::look_at_others() {
   history_.set_absent(look_at_members(), env_.wall_ns());
-  if (may_send()) peers_.tell_room(room_for_others(), env_.mono_ms());
+  peers_.tell_room(room_for_others(), env_.mono_ms());
 }
 
 /// Returns those that are away.

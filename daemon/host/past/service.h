@@ -1,6 +1,5 @@
 // Answers the questions of mounts about the history (fs/past/records.h), and passes on those for other hosts. Hosts
-// also tell each other how much room they give to the blocks of the past. Nothing is sent below format level 2, where a
-// member may not know these questions.
+// also tell each other how much room they give to the blocks of the past.
 //
 // Threading: the thread of the node.
 #pragma once
@@ -48,7 +47,6 @@ class PastService : public Service {
   /// Whether each near host has said last that it has all of its files whole.
   bool are_near_hosts_whole() const;
   void pass_on_duty();
-  bool may_send() const { return node_.format_level() >= FormatLevel::kComplete; }
   PastRoom room_for_others() const;
   std::int64_t term() const;
 

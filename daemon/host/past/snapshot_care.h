@@ -37,9 +37,7 @@ class SnapshotCare : public Service {
     std::int64_t due_ms = 0;
     int tries = 0;
   };
-  bool takes_ends() const {
-    return (!keys_.empty() || !keeps_all_files_()) && client_.format_level() >= FormatLevel::kCopies;
-  }
+  bool takes_ends() const { return !keys_.empty() || !keeps_all_files_(); }
   bool is_due() const;
   void note_head(const Bytes& key, const Row& row);
   bool take_dropped(const fs::DirectoryId& directory, const fs::PastVersion& record);

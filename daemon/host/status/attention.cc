@@ -33,8 +33,10 @@ void add_peer(const cluster::Node& node, const cluster::PeerView& peer, std::vec
   const auto add = [&](Problem::Kind kind, const char* predicate, const char* way_out) {
     out.push_back(problem_of(kind, peer.member.name, predicate, way_out));
   };
+  if (peer.format < kFormat) add(kHostOutdated, "needs an upgrade", kUpgradeIt);
+  if (peer.format > kFormat) add(kHostOutdated, "runs a newer release", "upgrade kinfs on this host");
   if (!node.roams(peer.member.node)) {
-    const bool is_needed = !node.roams(node.self());
+    const bool is_needed = !node.roams(node.self()) && peer.format == kFormat;
     const bool was_heard = peer.last_heard_ms >= 0;
     if (is_needed && !was_heard) add(kHostUnseen, "has not answered yet", kBringItBack);
     if (is_needed && was_heard && peer.suspected) add(kHostDown, "is down", kBringItBack);
@@ -86,16 +88,9 @@ void add_node_problems(const cluster::Node& node, bool saves_fail, Status& statu
       out.push_back(
           problem_of(kBanUnenforced, host, fmt::format("needs an update to shut {} out", stolen.name), kUpgradeIt));
   }
-  // A host that only holds the level back is well: an upgrade waits before each host until nothing needs attention.
-  const auto levels = node.levels();
-  for (const auto& [id, reads] : levels.behind) {
-    if (reads && reads->daemon < levels.level)
-      out.push_back(problem_of(kHostOutdated, node.name_of(id), "needs an upgrade", kUpgradeIt));
-  }
   add_own_problems(node, saves_fail, status);
   if (node.layouts().changing()) out.push_back({kMembersChange, "", "the members are changing", kAwaitCopying});
-  // Not during an upgrade, which waits before each host until nothing needs attention.
-  if (const auto space = node.space(); !space.waits_for.empty() && !space.older_member)
+  if (!node.space().waits_for.empty())
     out.push_back({kSpaceKept, "", "no space is freed until all hosts are up", "start the hosts that are away"});
   if (!status.clocks.wrong.empty())
     out.push_back({kWrongClock, "", "a clock is wrong", "set the clocks of all hosts by NTP"});

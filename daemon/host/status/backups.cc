@@ -71,7 +71,7 @@ void report_backups(const std::vector<std::pair<Bytes, Row>>& rows, std::int64_t
 bool BackupWatch::has_only_its_share() const {
   const auto& node = access_.node();
   return node.knows_members() && node.layouts().is_member(node.self()) && !node.layouts().changing() &&
-         !node.keeps_all_files() && node.format_level() >= FormatLevel::kCopies;
+         !node.keeps_all_files();
 }
 
 void BackupWatch::tick() {

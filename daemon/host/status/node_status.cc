@@ -9,7 +9,6 @@
 #include "cluster/core/members/placement.h"
 #include "daemon/host/status/attention.h"
 #include "daemon/host/status/clocks.h"
-#include "daemon/host/status/levels.h"
 
 namespace kinfs::daemon {
 namespace {
@@ -43,7 +42,7 @@ Status::Host shown_peer(const cluster::Node& node, const cluster::PeerView& peer
   if (peer.suspected) out.reached_by = out.linked_with;
   out.hints = peer.hints;
   out.keeps_for_others = out.is_up() ? peer.owes : 0;
-  if (peer.owes_us) out.keeps_for_this = out.is_up() ? *peer.owes_us : 0;
+  if (peer.pongs != 0) out.keeps_for_this = out.is_up() ? peer.owes_us : 0;
   out.answers = peer.pongs;
   out.incomplete = out.is_up() && peer.lacks;
   return out;
@@ -87,7 +86,18 @@ Status::Space space_of(const cluster::Node& node) {
     if (const auto kept = space.kept_bytes.find(member.node); kept != space.kept_bytes.end())
       out.kept.push_back({member.name, kept->second});
     if (cluster::contains(space.waits_for, member.node)) out.waits_for.push_back(member.name);
-    if (space.older_member == member.node) out.older_host = member.name;
+  }
+  return out;
+}
+
+Status::Format format_of(const cluster::Node& node) {
+  Status::Format out;
+  for (const auto& peer : node.peers()) {
+    if (peer.format == kFormat) continue;
+    out.behind.push_back(
+        {peer.member.name, peer.format < kFormat
+                               ? "runs an older release, and counts as away until you upgrade it"
+                               : "runs a newer release, and counts as away until you upgrade this host"});
   }
   return out;
 }

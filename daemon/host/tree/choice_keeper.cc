@@ -65,8 +65,6 @@ Result<void> ChoiceKeeper::evict(const std::string& path) {
                                             "`kinfs nodes {0} --roaming yes` lets it evict",
                                             node_.name_of(node_.self())));
   }
-  if (node_.format_level() < FormatLevel::kCopies)
-    return fail(Errc::kRefused, "evicting needs all hosts upgraded; `kinfs status` names those that are not");
   if (node_.has_first_copy() && !choices_.is_found(path))
     return fail(Errc::kNotFound, "a sibling or a past version cannot be evicted by itself; name its file or folder");
   return choices_.evict(path, uses_.now());

@@ -51,7 +51,7 @@ Result<Bytes> ConflictCare::answer(const Arguments& arguments) {
     // The mount of a roaming host shows the own copy, whatever the others have.
     if (node.roams(node.self()) || peer.member.node == node.self() || node.roams(peer.member.node)) continue;
     if (peer.suspected) ++absent;
-    if (!peer.suspected && peer.owes_us.value_or(0) != 0) found->set_is_behind(true);
+    if (!peer.suspected && peer.owes_us != 0) found->set_is_behind(true);
   }
   found->set_is_degraded(absent > node.quorum().n - node.quorum().r);
   if (found->ByteSizeLong() > kMostFindingsBytes) return fail(Errc::kUnsupported, "there are too many conflicts");

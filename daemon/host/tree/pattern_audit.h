@@ -1,6 +1,6 @@
 // Finds the patterns for local folders that may cost copies which nobody meant to give up, for the status: those for
-// all hosts that cover a shared folder. Below FormatLevel::kCopies, the ignore file of one device sets such patterns.
-// So one of that time needs attention if it lies beside such a file, until a person sets it again.
+// all hosts that cover a shared folder. In old data, the ignore file of one device may have set such a pattern.
+// So an old one needs attention if it lies beside such a file, until a person sets it again.
 //
 // After a start it goes through the folders below patterns for all hosts, by the RowIndex, and later through those that
 // have changed. It lists no files, and reads nothing in a cluster without patterns. It may remember too many folders:

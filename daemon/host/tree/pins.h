@@ -1,6 +1,6 @@
 // The paths that are pinned on this host, in a file of its data directory. Each is as fs::split_volume() takes
 // it, and ends with a zero byte. A second file has each path again, followed by the rest of its trail, so that a pin
-// follows its folders; older releases do not look at that file.
+// follows its folders.
 // The evicted paths are another such list.
 //
 // Threading: none.

@@ -51,8 +51,7 @@ void TreeCare::changing(const RowKey& key, const Row& before, const Row& after) 
 void TreeCare::look_at_peers() {
   const auto& node = access_.node();
   silent_.clear();
-  bool is_on_trip = node.knows_members() && node.roams(node.self()) && node.has_first_copy() &&
-                    node.format_level() >= FormatLevel::kWriters;
+  bool is_on_trip = node.knows_members() && node.roams(node.self()) && node.has_first_copy();
   bool has_company = false;
   std::size_t turn = 0;
   for (const auto& peer : node.peers()) {

@@ -35,7 +35,6 @@ class TreeCare : public Service, public cluster::RequestClient, private fs::Mend
   bool idle() const override { return is_done() || access_.node().carries_stolen_rows(); }
   bool is_done() const { return mender_.idle() && contested_.is_done && to_mend_.is_done; }
 
-  FormatLevel format_level() const override { return access_.node().format_level(); }
   Task<Result<GetResult>> get(VolumeId volume, Bytes partition_key, Bytes sort_key) override;
   Task<Result<ScanResult>> scan(VolumeId volume, Bytes partition_key, Bytes from, ScanLimit limit) override;
 

@@ -250,9 +250,7 @@ void UseKeeper::fetch(const std::vector<LargeFile>& files) {
   fetcher_.drop_if([&](const BlockTree& tree) { return !trees.contains(tree); });
 }
 
-void UseKeeper::save() {
-  log_.save(node_.format_level() >= FormatLevel::kCopies && bug_ != cluster::PlantedBug::kForgetUses);
-}
+void UseKeeper::save() { log_.save(bug_ != cluster::PlantedBug::kForgetUses); }
 
 void UseKeeper::tick() {
   constexpr std::size_t kRowsAtOnce = 256;

@@ -64,7 +64,7 @@ export class Copying {
 
   /** `now` is in seconds. */
   take(status, now) {
-    const line = this.line = status.line;  // an older daemon has none
+    const line = this.line = status.line;
     if (line) {
       this.sent = withSample(this.sent, now, line.bytes_sent).slice(-4);
       this.received = withSample(this.received, now, line.bytes_received).slice(-4);

@@ -9,10 +9,7 @@
 namespace kinfs::daemon {
 namespace {
 
-std::string risk_in(const Json& told) {
-  const auto status = status_from(told).value();
-  return unsent_words(status) + other_owners_words(status);
-}
+std::string risk_in(const Json& told) { return unsent_words(status_from(told).value()); }
 
 /// The status of host0 in a cluster of near hosts that are all well.
 Json sound_status(int hosts, int copies) {
@@ -23,35 +20,11 @@ Json sound_status(int hosts, int copies) {
   return out;
 }
 
-TEST(LastCopies, EachFileNeedsAnotherOwnerThatIsWell) {
-  for (const auto* trouble : {R"({"state": "down"})", R"({"state": "unseen"})", R"({"full": true})",
-                              R"({"incomplete": true})", R"({"hints": 1})"}) {
-    for (const auto& [hosts, copies] : {std::pair(2, 2), {3, 2}, {3, 3}, {5, 3}}) {
-      auto status = sound_status(hosts, copies);
-      for (int i = 1; i < copies; ++i) {
-        EXPECT_EQ(risk_in(status), "") << status;
-        status["hosts"][i].update(Json::parse(trouble));
-      }
-      EXPECT_TRUE(risk_in(status).starts_with("host1 ")) << status;
-    }
-  }
-  EXPECT_EQ(risk_in(sound_status(3, 1)), "this cluster keeps one copy of each file");
-}
-
-TEST(LastCopies, ALaptopReliesOnItsServerButNotTheReverse) {
-  auto status = sound_status(2, 2);
-  status["hosts"][1]["roaming"] = true;
-  EXPECT_TRUE(risk_in(status).starts_with("it is the only near host"));
-  status["node"] = status["hosts"][1];
-  EXPECT_EQ(risk_in(status), "");
-  status["hosts"][0]["incomplete"] = true;
-  EXPECT_TRUE(risk_in(status).starts_with("host0 is incomplete"));
-}
-
 TEST(LastCopies, DataThatHasNotReachedItsOwnersCounts) {
   for (const auto* trouble :
        {R"({"only_here": 1})", R"({"withheld": 1})", R"({"line": {"paused": true}})", R"({"tasks": [{}]})"}) {
     auto status = sound_status(3, 3);
+    EXPECT_EQ(risk_in(status), "");
     status.update(Json::parse(trouble));
     EXPECT_NE(risk_in(status), "") << trouble;
   }

@@ -7,6 +7,7 @@
 #include "daemon/base/status.h"
 #include "sim/mem_store.h"
 #include "still_platform.h"
+#include "storage/model/page_sums.h"
 
 namespace kinfs::daemon {
 namespace {
@@ -127,7 +128,7 @@ TEST_F(HostTest, AChecksumCountsOnlyFromTheOwnMountsAndNearHosts) {
   Host near(with_laptop, store, platform);
   ASSERT_TRUE(near.start());
   const auto hash = sha256("right");
-  const auto forged = checksum_of(hash, "wrong");
+  const auto forged = PageSums::of("wrong").checksum(hash);
   for (const auto caller : {Caller::kRemoteClient, Caller::kUser}) {
     const BlockKey key{kVolumeHome, "of a client", 0, hash};
     near.serve(caller, cluster::PutBlockRequest{key, share("wrong"), {}, nullptr, forged}, 1000, [](const auto&) {});

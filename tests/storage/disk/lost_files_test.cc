@@ -247,7 +247,7 @@ class LostIndex : public testing::Test {
   }
 
   const TempDirectory tmp;
-  const NodeMeta record{.node = NodeId{1}, .cluster_id = Bytes(16, 'c'), .boot = 1, .level = FormatLevel::kWriters};
+  const NodeMeta record{.node = NodeId{1}, .cluster_id = Bytes(16, 'c'), .boot = 1};
   std::map<BlockKey, Bytes> blocks;
   BlockKey erased;
 };

@@ -16,11 +16,7 @@ namespace {
 
 class StoredPageSums : public testing::Test {
  protected:
-  void set_level(FormatLevel level) {
-    ASSERT_TRUE(store->apply({.meta = NodeMeta{.node = NodeId{1}, .cluster_id = Bytes(16, 'c'), .level = level}}));
-  }
-  void store_old_block(FormatLevel level = FormatLevel::kCopies) {
-    set_level(level);
+  void store_old_block() {
     ASSERT_TRUE(store->put_block(key, share(block), 1));
     restart();
   }
@@ -77,12 +73,11 @@ TEST_F(StoredPageSums, AFlippedBitInAnyPageIsFoundAtItsFirstRead) {
   }
 }
 
-TEST_F(StoredPageSums, AnOlderBlockGetsThemFromTheScrubOnceTheLevelAllowsIt) {
-  store_old_block(FormatLevel::kWriters);
-  EXPECT_TRUE(is_hashed(key, block));
-  store->tend();
+TEST_F(StoredPageSums, ABlockWithoutThemGetsThemFromTheScrub) {
+  store_old_block();
+  ASSERT_TRUE(store->apply({.drop_past = {store->past("y", {}, {}).value().at(0).first}}));
+  restart();
   EXPECT_TRUE(store->past("y", {}, {}).value().empty());
-  set_level(FormatLevel::kCopies);
   ASSERT_TRUE(store->get_block(key));
   store->tend();
   restart();
@@ -90,8 +85,7 @@ TEST_F(StoredPageSums, AnOlderBlockGetsThemFromTheScrubOnceTheLevelAllowsIt) {
 }
 
 TEST_F(StoredPageSums, TheyGoWithTheirBlock) {
-  store_old_block(FormatLevel::kWriters);
-  set_level(FormatLevel::kCopies);
+  store_old_block();
   const auto changed = block.substr(0, 200'000);
   ASSERT_TRUE(put_patched(block_key(changed), changed));
   ASSERT_TRUE(store->get_block(key));

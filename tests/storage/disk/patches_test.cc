@@ -12,6 +12,7 @@
 #include "../samples.h"
 #include "storage/disk/checkpoint.h"
 #include "storage/model/block_patch.h"
+#include "storage/model/page_sums.h"
 #include "store_fixture.h"
 
 namespace {
@@ -75,7 +76,7 @@ class Patches : public testing::Test {
 };
 
 TEST_F(Patches, TheWritersChecksumFindsWrongBytesAWrongNameAndADamagedBase) {
-  const auto sum = checksum_of(sha256(child), child);
+  const auto sum = PageSums::of(child).checksum(sha256(child));
   const auto patch = make_patch(sha256(stem), stem, child);
   EXPECT_EQ(store->put_block(block_key(child), share(grandchild), 1, sum).error().code, Errc::kInvalid);
   EXPECT_EQ(store->put_block(block_key(grandchild), share(child), 1, sum).error().code, Errc::kInvalid);
@@ -86,11 +87,9 @@ TEST_F(Patches, TheWritersChecksumFindsWrongBytesAWrongNameAndADamagedBase) {
 }
 
 TEST_F(Patches, ABlockOutlivesItsBasesAndTheLastOneFreesTheStem) {
-  EXPECT_EQ(read_file(tmp / "FORMAT"), "kinfs data 3\n");
   const auto before = store->usage().block_bytes;
   ASSERT_TRUE(put(stem, child));
   ASSERT_TRUE(put(child, grandchild));
-  EXPECT_EQ(read_file(tmp / "FORMAT"), "kinfs data 4\n");
   EXPECT_EQ(store->usage().block_bytes, before);
   erase(stem);
   erase(child);

@@ -20,13 +20,7 @@ class SharedBlocks : public testing::Test {
  protected:
   static constexpr std::size_t kFull = 256 << 10;
 
-  void SetUp() override { set_level(FormatLevel::kWriters); }
-  void set_level(FormatLevel level) {
-    Batch record;
-    record.meta = NodeMeta{NodeId{1}, Bytes(16, 'c'), 1, {1}, 1};
-    record.meta->level = level;
-    ASSERT_TRUE(store->apply(record));
-  }
+  void SetUp() override { ASSERT_TRUE(store->apply({.meta = NodeMeta{NodeId{1}, Bytes(16, 'c'), 1, {1}, 1}})); }
   Bytes noise(std::size_t size) {
     Bytes out;
     while (out.size() < size) append_be64(out, random());
@@ -77,7 +71,6 @@ class SharedBlocks : public testing::Test {
 
 TEST_F(SharedBlocks, TheLastCopyFreesTheBytes) {
   std::vector keys{put("original", film)};
-  EXPECT_EQ(read_file(tmp / "FORMAT"), "kinfs data 5\n");
   const auto with_one = used();
   for (int i = 0; i < 500; ++i) keys.push_back(put("copy " + std::to_string(i), film));
   EXPECT_EQ(used(), with_one);
@@ -97,16 +90,6 @@ TEST_F(SharedBlocks, ADeltaFindsItsBaseBehindManyUnsentTwins) {
   const DeltaSearch search{.put_at = now_ms + 1, .is_unsent = [&](const BlockKey& key) { return key != sent; }};
   const auto delta = make_delta(*store, block_key(film, "new"), film, search);
   EXPECT_TRUE(delta && is_plain_reference(*delta));
-}
-
-TEST_F(SharedBlocks, AnEarlierLevelKeepsTheReleasedFormat) {
-  set_level(FormatLevel::kComplete);
-  put("original", film);
-  const auto with_one = used();
-  put("copy", film);
-  EXPECT_EQ(used(), with_one + film.size());
-  EXPECT_EQ(read_file(tmp / "FORMAT"), "kinfs data 3\n");
-  EXPECT_EQ(entries("h"), 0u);
 }
 
 TEST_F(SharedBlocks, ADamagedCopyIsNotUsedAndOneRepairServesAll) {

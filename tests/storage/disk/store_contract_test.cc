@@ -735,10 +735,6 @@ TEST_P(StoreContract, AgreesWithAPlainMapOverALongRandomRun) {
 }
 
 TEST_P(StoreContract, FindsEarlierBlocksByTheirMarks) {
-  Batch record;
-  record.meta = NodeMeta{NodeId{1}, Bytes(16, 'c'), 1, {1}, 1};
-  record.meta->level = FormatLevel::kWriters;
-  apply(record);
   Bytes film;
   for (std::mt19937_64 random(1); film.size() < 100'000;) append_be64(film, random());
   for (std::uint64_t at = 0; at <= 6; ++at)

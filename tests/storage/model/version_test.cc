@@ -201,17 +201,6 @@ TEST(Context, EventsDoNotCountInComparisons) {
   EXPECT_EQ(a.compare(b), std::partial_ordering::unordered);
 }
 
-TEST(Lineage, IsTheBaseThenItsAncestorsCut) {
-  Version base = version(event(1, 99), "x");
-  base.hlc = {77};
-  for (std::uint64_t i = 0; i < kMaxLineage; ++i) base.lineage.push_back({event(1, 98 - i), {76 - i}, "r"});
-  const auto lineage = extend_lineage(base, "root");
-  ASSERT_EQ(lineage.size(), kMaxLineage);
-  EXPECT_EQ(lineage[0], (Ancestor{event(1, 99), {77}, "root"}));
-  EXPECT_EQ(lineage[1], base.lineage[0]);
-  EXPECT_EQ(lineage.back(), base.lineage[kMaxLineage - 2]);
-}
-
 TEST(Digest, LeavesOutTheDotAndNothingElse) {
   Version v = version(event(1, 1), "x");
   v.lineage.push_back({event(3, 4), {5}, "r"});

@@ -10,7 +10,7 @@ namespace {
 
 TEST(CountsUnderWay, ThoseOfUsersDoNotEndTheAdministrators) {
   using daemon::CountCall;
-  World world({.rule = kLatestRule, .reads = kLatestLevel, .has_files = true});
+  World world({.rule = kLatestRule, .has_files = true});
   const auto wait = [&] { world.run_until(world.now_us() + 5'000'000); };
   SimMount mount(world, 0, [](const RowKey&, const Row&) {});
   wait();

@@ -25,11 +25,10 @@ class ReplayedCluster {
   static constexpr fs::Caller kUser{};
   static constexpr ClientId kWriter{77};
 
-  explicit ReplayedCluster(PlantedBug bug = PlantedBug::kNone, FormatLevel level = kLatestLevel)
+  explicit ReplayedCluster(PlantedBug bug = PlantedBug::kNone)
       : world({.bug = bug,
                .compare_interval_ms = 2000,
                .rule = kLatestRule,
-               .reads = level,
                .has_files = true,
                .keeps_history = true,
                .has_replays = true}) {
@@ -59,7 +58,7 @@ class ReplayedCluster {
     version.value = fs::encode(entry);
     fs::Step step{.after = &entry};
     if (old != nullptr) step = {.parent = &old->version, .before = &old->entry, .past = &old->facts, .after = &entry};
-    fs::FactWriter().write(step, kLatestLevel, &version);
+    fs::FactWriter().write(step, &version);
     const bool goes_on = old != nullptr && old->version.event.client == event.client;
     auto facts = fs::facts_of(version);
     if (goes_on) facts.content.front().run = facts.self.run = old->facts.self.run;
@@ -237,15 +236,6 @@ TEST(ReplayedMachine, AReusedEventIsNoRetry) {
   }
 }
 
-TEST(ReplayedMachine, AReusedEventIsNoRetryIfHostsCannotTellWhetherItWasSentTwice) {
-  for (const auto& [ahead, later_saves] : {std::pair(5U, 0U), {0U, 1U}, {5U, 1U}}) {
-    SCOPED_TRACE(fmt::format("{} ahead, {} later saves", ahead, later_saves));
-    ReplayedCluster hosts(PlantedBug::kNone, FormatLevel::kWriters);
-    hosts.save_beside_undone(ahead, later_saves);
-    EXPECT_EQ(hosts.files(), (Contents{"lost", "new"}));
-  }
-}
-
 TEST(ReplayedMachine, AForkIsNamedUntilItIsDismissed) {
   ReplayedCluster hosts;
   hosts.fork({15, 15});
@@ -276,17 +266,39 @@ TEST(ReplayedMachine, ARetryWithAnotherClockIsNoFork) {
   EXPECT_EQ(hosts.forks(), Contents());
 }
 
+// The writers of old data went on in their run after such a join. A laptop may bring these versions in its journal.
+TEST(ReplayedMachine, OnlyAStrictRunThatPassesOverItsVersionIsAFork) {
+  const fs::Entry entry;
+  for (const bool is_strict : {false, true}) {
+    const auto save = [&](std::uint64_t sequence, const Version* parent) {
+      Version out{.dot = {NodeId{1}, sequence}, .event = {ClientId{1}, 1, sequence}, .value = fs::encode(entry)};
+      const auto past = parent != nullptr ? fs::facts_of(*parent) : fs::Facts{};
+      fs::FactWriter().write({.parent = parent, .before = &entry, .past = &past, .after = &entry}, &out);
+      auto facts = fs::facts_of(out);
+      facts.self.run = 1;
+      facts.has_strict_run = is_strict;
+      out.facts = fs::encode(facts);
+      return out;
+    };
+    const auto first = save(1, nullptr), passed = save(5, &first), last = save(9, &first);
+    const Row before{.versions = {passed}};
+    EXPECT_EQ(fs::proof_of_fork(before, {.versions = {last}}) != nullptr, is_strict);
+    EXPECT_EQ(fs::proof_of_fork(before, {.versions = {passed, last}}) != nullptr, is_strict);
+    EXPECT_EQ(fs::facts_of(fs::renumbered(passed, {ClientId{2}, 1, 1}, Hlc{1}, true)).is_renumbered, is_strict);
+  }
+}
+
 TEST(ReplayedMachine, AVersionThatJoinsTwoOfItsOwnRunIsNoFork) {
   fs::FactWriter writer;
   const fs::Entry entry;
   Version first{.event = {ClientId{1}, 1, 1}}, second{.event = {ClientId{1}, 1, 5}}, both{.event = {ClientId{1}, 1, 9}};
-  writer.write({.after = &entry}, kLatestLevel, &first);
+  writer.write({.after = &entry}, &first);
   const auto past = fs::facts_of(first);
   fs::Step step{.parent = &first, .before = &entry, .past = &past, .after = &entry};
-  writer.write(step, kLatestLevel, &second);
+  writer.write(step, &second);
   const auto joined = fs::facts_of(second);
   step.merged = &joined;
-  writer.write(step, kLatestLevel, &both);
+  writer.write(step, &both);
   EXPECT_EQ(fs::proof_of_fork({.versions = {second}}, {.versions = {both}}), nullptr);
 }
 

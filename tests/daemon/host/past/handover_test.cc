@@ -80,7 +80,6 @@ class HandingOver : public testing::Test {
                .compare_interval_ms = 2000,
                .reclaim_after_ms = 5000,
                .rule = kLatestRule,
-               .reads = kLatestLevel,
                .has_files = true,
                .keeps_history = true}};
   SimMount writer{world, 0, [](const RowKey&, const Row&) {}}, reader{world, 2, [](const RowKey&, const Row&) {}};
@@ -208,7 +207,7 @@ TEST_F(HandingOver, AClosedFolderKeepsItsSecretsThroughTwoHandovers) {
 }
 
 TEST(ASealedServer, TakesNoWritesOfItsClientsOrOfALaptop) {
-  World world({.hosts = 2, .rule = kLatestRule, .roaming = 1, .reads = kLatestLevel, .has_files = true});
+  World world({.hosts = 2, .rule = kLatestRule, .roaming = 1, .has_files = true});
   const auto wait = [&] { world.run_until(world.now_us() + 5'000'000); };
   const MountClient::Shows ignored = [](const RowKey&, const Row&) {};
   SimMount server(world, 0, ignored), laptop(world, 1, ignored);
@@ -238,7 +237,7 @@ TEST(ASealedServer, TakesNoWritesOfItsClientsOrOfALaptop) {
 }
 
 TEST(ASealedServer, IsNotIdleWhileRowsWaitForTheLaptop) {
-  World world({.hosts = 2, .rule = kLatestRule, .roaming = 1, .reads = kLatestLevel, .has_files = true});
+  World world({.hosts = 2, .rule = kLatestRule, .roaming = 1, .has_files = true});
   const auto wait = [&] { world.run_until(world.now_us() + 5'000'000); };
   SimMount server(world, 0, [](const RowKey&, const Row&) {});
   wait();

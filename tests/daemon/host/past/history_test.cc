@@ -38,7 +38,7 @@ class HistoryTest : public testing::Test {
     out.value = fs::encode(entry);
     const auto before = parent != nullptr ? fs::decode_entry(parent->value).value() : entry;
     const auto past = parent != nullptr ? fs::facts_of(*parent) : fs::Facts{};
-    writer_.write({.parent = parent, .before = &before, .past = &past, .after = &entry}, kLatestLevel, &out);
+    writer_.write({.parent = parent, .before = &before, .past = &past, .after = &entry}, &out);
     return out;
   }
   void put(const std::vector<Version>& versions) {
@@ -119,8 +119,7 @@ class SavesByRename : public HistoryTest {
 };
 
 TEST_F(SavesByRename, CountTheirChangedBlocksAndInheritThoseOfDroppedVersions) {
-  ASSERT_TRUE(
-      store_->apply({.meta = NodeMeta{.node = NodeId{1}, .cluster_id = Bytes(16, 'c'), .level = kLatestLevel}}));
+  ASSERT_TRUE(store_->apply({.meta = NodeMeta{.node = NodeId{1}, .cluster_id = Bytes(16, 'c')}}));
   ASSERT_TRUE(history_->set_limits({.days = 30, .room_mib = 40}));
   for (int i = 0; i <= 100; ++i) save();
   EXPECT_EQ(kept_after(kSecondNs).size(), 100U);
@@ -149,7 +148,7 @@ TEST_F(HistoryTest, AnRmdirThatAMenderEndsIsARemoval) {
     marker.tombstone = true;
     const auto past = fs::facts_of(name);
     const fs::NamePlace place{fs::root_directory(), last_place};
-    writer_.write({.parent = &name, .before = &entry, .past = &past, .place = place}, kLatestLevel, &marker);
+    writer_.write({.parent = &name, .before = &entry, .past = &past, .place = place}, &marker);
     put({name});
     put({marker});
     ASSERT_TRUE(history_->index());
@@ -167,7 +166,7 @@ TEST_F(HistoryTest, ALinkedFileEndsWithItsLastLink) {
     marker.tombstone = true;
     fs::Step step{.kind = fs::Step::Kind::kRemoval, .parent = &file, .before = &entry, .past = &past};
     step.unlinked = {fs::root_directory(), name};
-    writer_.write(step, kLatestLevel, &marker);
+    writer_.write(step, &marker);
     return marker;
   };
   const auto first = drop("first"), last = drop("last");

@@ -24,7 +24,6 @@ struct Household {
                .reclaim_after_ms = 5000,
                .joins = joins,
                .rule = kLatestRule,
-               .reads = kLatestLevel,
                .has_files = true,
                .keeps_history = true}) {
     wait(5);

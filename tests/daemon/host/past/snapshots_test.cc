@@ -115,16 +115,6 @@ TEST_F(KeptSnapshots, GrowNeitherBySavesNorByLaterFiles) {
   EXPECT_TRUE(stranger_reads("f"));
 }
 
-TEST_F(KeptSnapshots, GetNoEndsBelowTheirFormatLevel) {
-  cluster.level = FormatLevel::kWriters;
-  did(a.write("f", "first"));
-  const auto kept = snapshot_on(a, "kept");
-  const auto rows = live_rows_of(kept);
-  did(a.rm("f"));
-  let_daemons_work();
-  EXPECT_EQ(live_rows_of(kept), rows);
-}
-
 TEST_F(KeptSnapshots, ArePartialUntilTheirRowsArriveAndStopNoForgetting) {
   did(a.write("key", "secret"));
   did(a.write("report", "text"));

@@ -36,7 +36,6 @@ class Family {
                .rule = kLatestRule,
                .roaming = 1,
                .room_bytes = options.laptop_room_bytes,
-               .reads = kLatestLevel,
                .has_files = true,
                .keeps_history = true}),
         laptop(options.servers) {

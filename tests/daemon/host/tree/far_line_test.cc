@@ -125,7 +125,6 @@ TEST(ANewHost, GetsNoBlocksOfReplacedVersions) {
                .reclaim_after_ms = 3'600'000,
                .joins = true,
                .rule = kLatestRule,
-               .reads = kLatestLevel,
                .has_files = true});
   const auto wait = [&](std::int64_t seconds) { world.run_until(world.now_us() + seconds * 1'000'000); };
   SimMount mount(world, 0, [](const RowKey&, const Row&) {});

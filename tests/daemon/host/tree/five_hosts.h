@@ -23,7 +23,6 @@ class FiveHosts {
                .reclaim_after_ms = 3'600'000,
                .rule = kLatestRule,
                .roaming = 2,
-               .reads = kLatestLevel,
                .has_files = true,
                .keeps_history = true}) {
     for (std::size_t host = 0; host < world.hosts(); ++host)

@@ -29,7 +29,6 @@ class Home {
                .rule = kLatestRule,
                .roaming = 1,
                .room_bytes = room_bytes,
-               .reads = kLatestLevel,
                .has_files = true,
                .keeps_history = true}) {
     std::filesystem::create_directories(folder_);

@@ -21,13 +21,12 @@ class AfterATheft : public testing::Test {
   static constexpr std::uint32_t kStranger = 1001;
   static constexpr std::uint64_t kTop = fs::kRootNode;
 
-  explicit AfterATheft(const WorldOptions& options = usual(kLatestLevel)) : world(options) {}
-  static WorldOptions usual(FormatLevel level) {
+  explicit AfterATheft(const WorldOptions& options = usual()) : world(options) {}
+  static WorldOptions usual() {
     return {.seed = 4,
             .compare_interval_ms = 2000,
             .rule = kLatestRule,
             .roaming = 2,
-            .reads = level,
             .has_files = true,
             .keeps_history = true,
             .has_replays = true};
@@ -404,7 +403,7 @@ class ALaptopWithLittleRoom : public AfterATheft {
  protected:
   ALaptopWithLittleRoom() : AfterATheft(cramped()) {}
   static WorldOptions cramped() {
-    auto options = usual(kLatestLevel);
+    auto options = usual();
     options.room_bytes = 1000;
     options.reclaim_after_ms = 3'600'000;
     return options;
@@ -430,23 +429,6 @@ TEST_F(ALaptopWithLittleRoom, KeepsTheBlocksOfAnOpenFile) {
   send(kLaptop, cluster::PutBlockRequest{{kVolumeHome, Bytes(16, 'f'), 0, sha256(large)}, share(Bytes(large)), {}});
   EXPECT_TRUE(has_blocks(kServer));
   EXPECT_TRUE(has_blocks(kLaptop));
-}
-
-class BesideAnOlderGate : public AfterATheft {
- protected:
-  BesideAnOlderGate() : AfterATheft(usual(FormatLevel::kWriters)) {}
-};
-
-TEST_F(BesideAnOlderGate, OwnFilesLeaveOnlyAfterTheAnswerForACarriedGuard) {
-  const auto rights = name_in(folder_in_top("work"), ""), secret = name_in(folder_in_top("work"), "secret");
-  did(stolen.chmod(kTop, "work", 0700, kRoot));
-  did(own.save(work, "secret", "secret", kRoot));
-  world.heal();
-  world.isolate(kStolen);
-  ASSERT_TRUE(world.run_until([&] { return !world.store(kLaptop).has_hint(kJournal, rights); }, 15'000'000));
-  EXPECT_TRUE(world.store(kLaptop).has_hint(kJournal, secret));
-  wait(5);
-  EXPECT_TRUE(has_arrived(secret));
 }
 
 TEST_F(AfterATheft, TheHistoryStaysBackUntilAllIsAccepted) {
