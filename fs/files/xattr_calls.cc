@@ -68,7 +68,8 @@ Task<Result<std::vector<std::string>>> Filesystem::listxattr(std::uint64_t node)
 
 Task<Result<bool>> Filesystem::setxattr(std::uint64_t node, XattrChange change, Caller caller) {
   const auto& name = change.name;
-  if (auto good = check_name(name); !good) co_return pass(std::move(good));
+  auto good = check_name(name);
+  if (!good) co_return pass(std::move(good));
   auto all = co_await extended(node);
   if (!all) co_return pass(std::move(all));
   const bool is_there = name == kAccessAcl ? !all->rights.acl.empty() : find_xattr(all->xattrs, name) != nullptr;

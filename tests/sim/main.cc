@@ -261,8 +261,8 @@ struct Totals {
   }
 };
 
-/// Returns the exit code: 1 if too little has happened in the runs from seed `first` on.
-int check_floors(std::uint64_t first, const RunOptions& options, const Totals& totals) {
+/// Returns the exit code: 1 if too little has happened in the runs.
+int check_floors(const RunOptions& options, const Totals& totals) {
   if (options.all && !check_cases(totals.reached, totals.seeds)) return 1;
   if (options.all || options.imports) {
     fmt::print("{:.1f} confirmed lines were checked per seed; 10 are the least\n", totals.mean(totals.lines));
@@ -335,7 +335,7 @@ int run_many(std::uint64_t first, std::uint64_t last, const RunOptions& options,
     fmt::print("replay one with the same options, and instead of --seeds: --trace {}\n", failed.begin()->first);
     return 1;
   }
-  return check_floors(first, options, totals);
+  return check_floors(options, totals);
 }
 
 /// Returns how many scenarios are not as told, or nullopt if a step has thrown an exception.
