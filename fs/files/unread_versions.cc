@@ -4,8 +4,8 @@
 #include <utility>
 #include <vector>
 
-#include "fs/format/database_names.h"
 #include "fs/format/keys.h"
+#include "fs/format/program_files.h"
 #include "fs/merge/lock_files.h"
 #include "fs/merge/on_top.h"
 

@@ -3,9 +3,9 @@
 #include <algorithm>
 #include <utility>
 
-#include "fs/format/database_names.h"
 #include "fs/format/parse.h"
 #include "fs/format/path_pattern.h"
+#include "fs/format/program_files.h"
 
 namespace kinfs::fs {
 namespace {

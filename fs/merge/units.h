@@ -8,8 +8,8 @@
 #include <string>
 #include <string_view>
 
-#include "fs/format/database_names.h"
 #include "fs/format/entry.h"
+#include "fs/format/program_files.h"
 
 namespace kinfs::fs {
 
