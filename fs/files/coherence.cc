@@ -1,6 +1,5 @@
 #include "fs/files/coherence.h"
 
-#include <array>
 #include <utility>
 
 #include <algorithm>
@@ -227,12 +226,11 @@ Task<Result<Unit>> Coherence::after_locking(FilePtr file) {
   const auto event = file->shown()->version.event;
   if (kernel_ != nullptr) co_await kernel_->drop_pages(file->node());
   if (auto* known = shared_.inodes.find(file->node())) known->cached = known->sized = event;
-  // SQLite decides by stat(2) of these whether the last holder has left the database half changed.
-  static constexpr std::array kCompanions{"-journal", "-wal"};
+  // SQLite decides by stat(2) of its logs whether the last holder has left the database half changed.
   auto names = co_await names_of(shared_.rows, file->at());
   if (!names) co_return pass(std::move(names));
   for (const auto& name : *names) {
-    for (const auto* suffix : kCompanions) {
+    for (const auto* suffix : {kJournalEnding, kLogEnding}) {
       const RowId companion{name.directory, name.name + suffix};
       const auto known = shared_.rows.known(companion);
       const auto at = known ? row_of_file(companion, known->view) : companion;

@@ -39,9 +39,9 @@ Locks::Locked Locks::locked(const FilePtr& file) {
     out = std::make_shared<LockedFile>();
     out->node = file->node();
     out->file_id = file->entry().file_id;
-    // SQLite locks NAME-shm several times for each query, to guard memory that other hosts cannot see anyway.
+    // SQLite locks the index of its log several times for each query, to guard memory that other hosts cannot see.
     const auto names = file->base() ? names_of(file->at(), file->base()->view) : std::vector{file->at()};
-    if (std::ranges::none_of(names, [](const RowId& at) { return at.name.ends_with("-shm"); }))
+    if (std::ranges::none_of(names, [](const RowId& at) { return at.name.ends_with(kLogIndexEnding); }))
       out->holder = read_be64(bytes_view(file_id(shared_.client.next_event()))) | 1;
   }
   out->file = file;

@@ -1,6 +1,6 @@
 // Puts the changes of open files into their rows, and bounds how much unsent data waits in memory.
 //
-// SQLite commits to a write-ahead log, NAME-wal, and leaves the database as it is for hours. Applied to what another
+// SQLite commits to a write-ahead log, and leaves the database as it is for hours. Applied to what another
 // host has made of the database meanwhile, the log would overwrite that. So each change of a log is an edit of its
 // database too (Facts::is_logged).
 //

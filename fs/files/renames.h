@@ -10,6 +10,7 @@
 #include <string>
 
 #include "fs/files/name_changes.h"
+#include "fs/format/program_files.h"
 
 namespace kinfs::fs {
 

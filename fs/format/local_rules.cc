@@ -35,7 +35,7 @@ const LocalRule* LocalRules::deciding(std::string_view path, NodeId host) const 
 }
 
 void LocalRules::judge_file(std::string_view path, NodeId host, FileRuling* ruling) const {
-  const auto file = path.ends_with('~') ? path.substr(0, path.size() - 1) : database_of(path);
+  const auto file = main_file_of(path);
   for (const auto& [rule, state] : states_) {
     if (!rule.is_of_files || (rule.host != kAllHosts && rule.host != host)) continue;
     if (!matches_pattern(rule.name, path) && (file == path || !matches_pattern(rule.name, file))) continue;

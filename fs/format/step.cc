@@ -1,7 +1,6 @@
 #include "fs/format/step.h"
 
 #include <algorithm>
-#include <array>
 #include <utility>
 
 #include "fs/format/links.h"
@@ -129,13 +128,6 @@ std::optional<Hlc> name_made_before(const Step& step) {
 }
 
 }  // namespace
-
-bool is_backup_name(std::string_view name, std::string_view new_name) {
-  constexpr std::array<std::string_view, 5> kEndings{".bak", ".old", ".orig", ".tmp", "___jb_old___"};
-  if (!new_name.starts_with(name)) return false;
-  const auto ending = new_name.substr(name.size());
-  return ending.ends_with('~') || std::find(kEndings.begin(), kEndings.end(), ending) != kEndings.end();
-}
 
 std::uint64_t FactWriter::run_for(const EventId& event, const std::vector<Save>& seen) {
   const auto is_last = [&](const Save& save) {

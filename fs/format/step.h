@@ -4,7 +4,6 @@
 #include <cstdint>
 #include <map>
 #include <optional>
-#include <string_view>
 #include <vector>
 
 #include "fs/format/facts.h"
@@ -46,10 +45,6 @@ struct Step {
   bool is_imported = false;        // likewise
   bool is_edit = false;            // the version counts as new bytes, although they are those of its parent
 };
-
-/// Whether `new_name` is one that editors give to the file `name` just before they write that anew, such as `name~`.
-/// The new file then goes on as the old one, and late edits do not follow the backup.
-bool is_backup_name(std::string_view name, std::string_view new_name);
 
 /// Writes the facts of the versions of one client. Threading: one thread at a time.
 class FactWriter {

@@ -5,6 +5,7 @@
 #include <limits>
 #include <set>
 #include <utility>
+#include "fs/format/program_files.h"
 #include "fs/merge/on_top.h"
 #include "fs/merge/parts.h"
 #include "fs/merge/units.h"

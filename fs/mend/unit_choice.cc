@@ -60,7 +60,7 @@ std::optional<Anchor> anchor_of_git(const std::string& top, const ViewAt& view_a
 /// SQLite applies a journal to any database that it finds. So a journal that only one host has left decides, if that
 /// host has written its database since.
 std::optional<Anchor> anchor_of_database(const std::string& path, const ViewAt& view_at) {
-  const auto database = view_at(path), journals = view_at(path + "-journal");
+  const auto database = view_at(path), journals = view_at(path + kJournalEnding);
   if (database.plain() == nullptr) return std::nullopt;
   if (const auto& only = *database.plain(); only.facts.is_logged && !database.has_siblings() && only.dots.size() == 1)
     return Anchor{only.version.host, only.version.hlc, true};

@@ -1,20 +1,17 @@
 // Lock and swap files: a program makes one when it begins, and removes it when it ends. If two hosts made one apart,
 // a program knows nothing of the sibling name that its file has got, and the sibling would stay for ever.
 //
-// The ending ".lock" says nothing: Cargo.lock and yarn.lock are documents. Pure functions.
+// So when a host removes such a name (is_lock_name), its own version goes, and another one takes the name. Each removal
+// takes one version, and kinfs itself discards none. Pure functions.
 #pragma once
 
 #include <string_view>
 
+#include "fs/format/program_files.h"
 #include "fs/merge/siblings.h"
 
 namespace kinfs::fs {
 
-/// Whether programs use `name` for a lock or swap file. When a host removes such a name, its own version goes, and
-/// another one takes the name. So each removal takes one version, and kinfs itself discards none.
-bool is_lock_name(std::string_view name);
-/// Whether it is such a file of an office program or of vim, or one that vim makes for a moment beside it.
-bool is_editors_lock(std::string_view name);
 /// Returns the version of `host` among the siblings of a lock or swap file; null if `view` is not that of one.
 const Shown* own_lock(const View& view, std::string_view name, std::string_view host);
 /// Whether `entry` only says who has a document open. Office programs and Emacs neither save the document nor remove

@@ -5,7 +5,7 @@
 
 #include "fs/format/keys.h"
 #include "fs/format/links.h"
-#include "fs/format/step.h"
+#include "fs/format/program_files.h"
 #include "fs/past/control.h"
 
 namespace kinfs::fs {
@@ -13,13 +13,6 @@ namespace {
 
 constexpr std::size_t kRunsPerOrder = 500;
 constexpr std::size_t kMostSnapshotTagBytes = 8000;
-
-/// Returns the names under which vim, Emacs, nano and Kate keep copies of `file`.
-std::set<std::string> swap_names(const std::string& file) {
-  std::set out{"." + file + ".un~", "#" + file + "#", file + "~", "." + file + ".kate-swp", "." + file + ".swp"};
-  for (char last = 'g'; last <= 'p'; ++last) out.insert((file.starts_with('.') ? "" : ".") + file + ".sw" + last);
-  return out;
-}
 
 bool is_swap_name(const std::string& file, const std::string& name) {
   return name.find(file) <= 1 && swap_names(file).contains(name);

@@ -2,7 +2,6 @@
 
 #include <algorithm>
 
-#include "fs/merge/lock_files.h"
 #include "fs/merge/units.h"
 #include "fs/past/control.h"
 
@@ -18,7 +17,7 @@ std::int64_t removed_ns(const Wanted& one) {
 bool is_litter(const Wanted& one) {
   if (one.is_directory() || one.record == nullptr) return false;
   const auto& name = one.place.second;
-  return is_editors_lock(name) || (name == "4913" && one.record->size == 0);  // vim tries a folder with that name
+  return has_role(name, ProgramFile::kLitter) || (name == kVimProbeName && one.record->size == 0);
 }
 
 /// Returns whether the folders below may have litter too.
@@ -112,7 +111,7 @@ bool is_log_of(const Wanted& log, const Wanted& database, const PastFolder::Vers
     if (const auto found = versions.find(save.event); found != versions.end())
       written_ns = std::min(written_ns, found->second.from_ns);
   }
-  return went_ns - written_ns > (log.place.second.ends_with("-journal") ? kCommitNs : 0);
+  return went_ns - written_ns > (log.place.second.ends_with(kJournalEnding) ? kCommitNs : 0);
 }
 
 }  // namespace kinfs::fs

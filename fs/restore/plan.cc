@@ -93,7 +93,7 @@ void Planner::list_for_copy() {
       const auto below = joined_path(path, name);
       if (!one->only || child.only || below == call.path()) {
         left.emplace_back(it->second, below);
-      } else if (child.record != nullptr && child.record->size > 0 && !name.ends_with("-shm")) {
+      } else if (child.record != nullptr && child.record->size > 0 && !name.ends_with(kLogIndexEnding)) {
         out_.lines.push_back(restore_line(Line::NOTE, below, "if this belongs to the same database, copy it too"));
       }
     }
@@ -302,7 +302,7 @@ Task<Result<Unit>> Planner::bring_group(std::vector<Spot> spots, const Wanted& p
       continue;
     if (spot.is_of_database && spot.unit.empty()) spot.unit = spots.front().path;
     // SQLite makes the index of a log anew.
-    const bool is_index = spot.is_of_database && spot.name.ends_with("-shm");
+    const bool is_index = spot.is_of_database && spot.name.ends_with(kLogIndexEnding);
     if (is_index && one != nullptr && (!one->obstacle.empty() || one->is_near)) continue;
     Result<Unit> done;
     const bool must_fit = spot.is_of_database && (is_wanted || had_log);

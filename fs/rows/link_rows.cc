@@ -28,7 +28,7 @@ RowId row_of_file(const RowId& name, const View& view) {
 }
 
 std::optional<RowId> database_beside(const RowId& name) {
-  if (!name.name.ends_with("-wal") || name.name == "-wal") return std::nullopt;
+  if (!name.name.ends_with(kLogEnding) || name.name == kLogEnding) return std::nullopt;
   return RowId{name.directory, name.name.substr(0, name.name.rfind('-'))};
 }
 

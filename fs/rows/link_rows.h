@@ -6,6 +6,7 @@
 #pragma once
 
 #include "fs/format/links.h"
+#include "fs/format/program_files.h"
 #include "fs/rows/row_client.h"
 
 namespace kinfs::fs {
@@ -23,7 +24,7 @@ Task<Result<std::vector<RowId>>> names_of(RowClient& rows, RowId at);
 RowId row_of_file(const RowId& name, const View& view);
 
 /// Returns the name of the write-ahead log beside the database `name`.
-inline RowId log_beside(const RowId& name) { return {name.directory, name.name + "-wal"}; }
+inline RowId log_beside(const RowId& name) { return {name.directory, name.name + kLogEnding}; }
 /// Does the opposite. Returns nullopt if `name` is not that of a log.
 std::optional<RowId> database_beside(const RowId& name);
 

@@ -5,6 +5,7 @@
 #include <algorithm>
 
 #include "daemon/cli/files/siblings.h"
+#include "fs/format/program_files.h"
 #include "fs/merge/siblings.h"
 
 namespace kinfs::daemon {
@@ -50,7 +51,8 @@ Result<const settle::Sibling*> winner_of(const settle::Conflict& conflict, const
   }
   for (const auto& log : conflict.logs()) {  // the newest commits may lie there
     const auto& one = log.siblings(0);
-    const bool counts = wanted.host.empty() && wanted.name.empty() && log.plain().ends_with("-wal") && one.size() > 0;
+    const bool counts =
+        wanted.host.empty() && wanted.name.empty() && log.plain().ends_with(fs::kLogEnding) && one.size() > 0;
     if (counts && out != nullptr && one.time_ns() > out->time_ns())
       out = winner_of(conflict, {one.host()}).value_or(out);
   }
@@ -96,7 +98,7 @@ Result<std::vector<Choice>> choose(const settle::Conflict& conflict, const Prefe
   }
   const auto is_main = [&](const Choice& choice) { return path_of(*choice.file) == conflict.path(); };
   const auto swaps_log = [](const Choice& choice) {
-    return !choice.file->plain().ends_with("-shm") && choice.kept != plain_of(*choice.file);
+    return !choice.file->plain().ends_with(fs::kLogIndexEnding) && choice.kept != plain_of(*choice.file);
   };
   if (is_database && std::ranges::none_of(out, is_main) && std::ranges::any_of(out, swaps_log)) {
     return fail(Errc::kRefused,

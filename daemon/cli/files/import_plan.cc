@@ -44,7 +44,7 @@ bool has_database_log(const OpenPath& folder, const std::string& name) {
   const std::string database(fs::database_of(name));
   const auto size_of = [&](const std::string& one) { return folder.status(one).value_or(FileStatus{}).st_size; };
   return size_of(database) > 0 && fs::may_be_database(fs::FileType::kRegular, size_of(database)) &&
-         size_of(database + "-wal") + size_of(database + "-journal") > 0;
+         size_of(database + fs::kLogEnding) + size_of(database + fs::kJournalEnding) > 0;
 }
 
 /// Whether the repository `loose` has a ref as a file that `packed` has only in its list, with another commit. Git

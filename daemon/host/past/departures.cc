@@ -1,7 +1,6 @@
 #include "daemon/host/past/departures.h"
 
 #include <algorithm>
-#include <array>
 
 #include "cluster/core/upkeep/tree_shape.h"
 #include "fs/format/facts.h"
@@ -19,16 +18,6 @@ constexpr std::int64_t kOneSaveNs = 100 * fs::kMillisecondNs;
 constexpr std::int64_t kUnputNs = 3 * fs::kSecondNs;  // a database shows no part of a shorter transaction
 constexpr std::int64_t kLastedNs = 600 * fs::kSecondNs;
 constexpr int kMostNodesCompared = 32;
-
-/// A short life alone says nothing: people also remove by mistake what they have just made.
-bool looks_temporary(std::string_view name) {
-  constexpr std::array kEnds{".lock", ".tmp",      ".part",        "~",           ".swp", ".swx", "-journal",
-                             "-shm",  ".dpkg-new", "___jb_old___", "___jb_tmp___"};
-  constexpr std::array kBeginnings{"tmp_", ".tmp", ".#", ".~lock.", ".goutputstream-"};
-  return name.find(".tmp.") != std::string_view::npos ||
-         std::ranges::any_of(kEnds, [&](const char* end) { return name.ends_with(end); }) ||
-         std::ranges::any_of(kBeginnings, [&](const char* beginning) { return name.starts_with(beginning); });
-}
 
 struct Heir {
   const Version* version = nullptr;
@@ -90,11 +79,12 @@ bool is_step(const fs::Entry& entry, const Version& next, std::int64_t life_ns) 
 bool is_passing(const std::string& name, const Version& old, const fs::Facts& facts, const Heir& heir,
                 std::int64_t life_ns) {
   const auto named_ms = old.hlc.physical_ms() - name_made_of(old).value_or(old.hlc).physical_ms();
-  const auto most_ns = !name.ends_with("-journal")                    ? kTemporaryNs
+  const auto most_ns = !name.ends_with(fs::kJournalEnding)            ? kTemporaryNs
                        : fs::may_be_log(*fs::decode_entry(old.value)) ? kUnputNs
                                                                       : 0;
-  // A file that was moved to such a name may be the only one with its blocks. So may a backup that was written since.
-  if (looks_temporary(name) && life_ns + named_ms * fs::kMillisecondNs < most_ns &&
+  // A short life alone says nothing: people also remove by mistake what they have just made.
+  // A file that was moved to a temporary name may be the only one with its blocks. So may a backup that was written to.
+  if (fs::has_role(name, fs::ProgramFile::kTemporary) && life_ns + named_ms * fs::kMillisecondNs < most_ns &&
       (facts.placed == Hlc{} || (facts.is_backup && facts.placed == facts.self.hlc)))
     return true;
   // Editors write a new file and rename it at once. All that it ever held goes on under the new name.
@@ -205,7 +195,7 @@ bool is_plain_removal(const std::string& name, const Row& before, const Row& aft
   if (name.empty() || before.versions.size() != 1 || after.versions.size() != 1 || after.is_live()) return false;
   const auto& old = before.versions.front();
   return !old.tombstone && !old.tree && fs::came_ns(after.versions.front()) - fs::came_ns(old) >= kOneSaveNs &&
-         !looks_temporary(name);
+         !fs::has_role(name, fs::ProgramFile::kTemporary);
 }
 
 bool is_quick_save(const Row& before, const Row& after) {
