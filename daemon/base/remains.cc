@@ -3,8 +3,8 @@
 #include <algorithm>
 
 #include "daemon/base/index_keys.h"
-#include "fs/format/tops.h"
 #include "fs/past/records.h"
+#include "fs/rows/folder_way.h"
 #include "fs/settle/finder.h"
 #include "storage/disk/raw_files.h"
 #include "storage/model/record_codec.h"
@@ -131,16 +131,10 @@ bool Remains::may_have_hint(NodeId target, const RowKey& key) {
 }
 
 std::string Remains::path_of(const fs::NamePlace& place) {
-  constexpr std::size_t kLongestPath = 4096;  // moves on two hosts may have made a loop
-  read_names();
-  auto out = "/" + place.second;
-  for (auto id = place.first; !fs::is_top(id);) {
-    const auto above = places_.find(id);
-    if (above == places_.end() || out.size() > kLongestPath) return "..." + out;
-    out.insert(0, "/" + above->second.second);
-    id = above->second.first;
-  }
-  return out;
+  const auto way = fs::walk_up(place.first, [&known = folders()](const fs::DirectoryId& id) {
+    return known.contains(id) ? std::optional(known.at(id)) : std::nullopt;
+  });
+  return way.path(way.is_whole() ? "" : fs::kUnknownFolders) + "/" + place.second;
 }
 
 }  // namespace kinfs::daemon

@@ -100,10 +100,10 @@ void Host::add_services(const Checkpoint& last) {
   const auto compare = std::bind_front(&Host::compute, this);
   conflicts_ = &add<ConflictCare>(*this, *index_, client(), env, ancestors_from_history(*this, client(), env), compare);
   add<ExcludeKeeper>(*this, *index_, *conflicts_, client(), env);
-  const auto& past = add<PastService>(*history_, node_, client(), env, *peers_, *index_, store_, config_.node.bug);
-  add<ForkLog>(store_, node_, std::bind_front(&PastService::path_of, &past));
+  add<PastService>(*history_, node_, client(), env, *peers_, *index_, store_, config_.node.bug);
+  add<ForkLog>(store_, node_, FilePaths(store_, *index_));
   add<HistoryAudit>(*this, env);
-  add<HistoryHandover>(*this, env, std::bind_front(&PastService::path_of, &past));
+  add<HistoryHandover>(*this, env, FilePaths(store_, *index_));
   add<ReturnLog>(
       store_, client(), env, [this] { return node_.keeps_all_files(); },
       std::bind_front(&cluster::Node::reaped_until, &node_));

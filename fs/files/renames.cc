@@ -9,15 +9,14 @@
 #include "fs/files/local_folders.h"
 #include "fs/format/facts.h"
 #include "fs/format/keys.h"
-#include "fs/format/tops.h"
 #include "fs/merge/choice.h"
 #include "fs/merge/plain_name.h"
+#include "fs/rows/folder_way.h"
 #include "storage/model/record_codec.h"
 
 namespace kinfs::fs {
 namespace {
 
-constexpr int kMaxDepth = 4096;  // of a path: ends the walk if moves on two hosts have made a loop
 constexpr int kMostTries = 5;    // to move a file that others write to all the time
 constexpr std::int64_t kSavingMs = 30'000;  // from the making of a temporary file to its rename
 
@@ -161,7 +160,7 @@ Task<Result<PlaceState>> Renames::check_replace(Ends ends) {
 }
 
 Task<Result<Unit>> Renames::check_loop(DirectoryId moving, DirectoryId to, std::string name) {
-  for (int depth = 0; !is_top(to) && depth < kMaxDepth; ++depth) {
+  for (std::size_t depth = 0; !is_top(to) && depth < kDeepestFolder; ++depth) {
     if (to == moving) co_return fail(Errc::kInvalid, name + " cannot be moved below itself");
     auto known = co_await shared_.rows.place(to);
     if (!known) co_return pass(std::move(known));

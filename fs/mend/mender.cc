@@ -6,9 +6,9 @@
 
 #include "fs/format/facts.h"
 #include "fs/format/keys.h"
-#include "fs/format/tops.h"
 #include "fs/merge/forks.h"
 #include "fs/merge/on_top.h"
+#include "fs/rows/folder_way.h"
 #include "fs/rows/orphan_rows.h"
 #include "fs/rows/own_rows.h"
 
@@ -17,7 +17,6 @@ namespace {
 
 constexpr std::size_t kMostAtOnce = 64;
 constexpr std::size_t kMostSettled = 50'000;
-constexpr int kDeepest = 4096;  // of a path
 constexpr std::int64_t kMostMakingMs = 10'000;
 
 /// When the directory came to the name: 0 if it was made there.
@@ -241,15 +240,15 @@ Task<bool> Mender::retire(RowKey key) {
 /// Returns false if the row is to be looked at again. It does nothing unless this host has all directories above: any
 /// of them may have a rule that still holds.
 Task<bool> Mender::share_own_files(RowId at) {
+  auto way = walk_up(at.directory, [this](const DirectoryId& id) { return last_of(host_.names_of(id)); });
+  if (!way.is_whole()) co_return true;
+  way.folders.emplace(way.folders.begin(), way.top, "");
   std::vector<std::pair<LocalRules, std::string>> above;
-  for (RowId step = at;;) {
-    const auto own = host_.store().get({volume_, partition_key(step.directory), Bytes()});
-    if (!own || above.size() == static_cast<std::size_t>(kDeepest)) co_return true;
-    above.emplace_back(merge_attributes(*own).local_rules, step.name);
-    if (is_top(step.directory)) break;
-    const auto names = host_.names_of(step.directory);
-    if (names.empty()) co_return true;
-    step = {names.back().directory, names.back().name + '/' + step.name};
+  for (auto path = at.name; !way.folders.empty(); way.folders.pop_back()) {
+    const auto own = host_.store().get({volume_, partition_key(way.folders.back().first), Bytes()});
+    if (!own) co_return true;
+    above.emplace_back(merge_attributes(*own).local_rules, path);
+    path.insert(0, way.folders.back().second + '/');
   }
   const auto has_ended_rule = [](const auto& one) { return one.first.last_end_of_files() != Hlc{}; };
   if (std::ranges::none_of(above, has_ended_rule)) co_return true;
@@ -544,8 +543,8 @@ Task<bool> Mender::correct(DirectoryId id, Directory directory) {
 Task<Result<std::optional<Mender::Loop>>> Mender::find_loop(DirectoryId id, Move now) {
   Loop loop{now, id, {}};
   DirectoryId above = now.parent;
-  for (int depth = 0; above != id; ++depth) {
-    if (is_top(above) || depth == kDeepest) co_return std::nullopt;
+  for (std::size_t depth = 0; above != id; ++depth) {
+    if (is_top(above) || depth == kDeepestFolder) co_return std::nullopt;
     auto known = co_await rows_.place(above);
     if (!known) co_return pass(std::move(known));
     const auto* move = known->place.now();

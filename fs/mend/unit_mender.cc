@@ -6,6 +6,7 @@
 
 #include "fs/format/keys.h"
 #include "fs/mend/mender.h"
+#include "fs/rows/folder_way.h"
 #include "fs/rows/link_rows.h"
 
 namespace kinfs::fs {
@@ -14,18 +15,7 @@ namespace {
 constexpr std::size_t kUnitRowsAtOnce = 16;
 constexpr std::size_t kMostNamesRead = 512;   // of a linked file
 constexpr std::size_t kMostMembersRead = 16;  // for the anchor of one row
-
-/// Returns the rows that lead to `at`, and `at` itself, from the highest one that is known.
-std::vector<RowId> rows_down_to(MenderHost& host, const RowId& at) {
-  constexpr std::size_t kMostDepth = 64;  // also ends a loop
-  std::vector<RowId> out{at};
-  while (out.size() < kMostDepth) {
-    auto names = host.names_of(out.back().directory);
-    if (names.empty()) break;
-    out.push_back(std::move(names.back()));
-  }
-  return {out.rbegin(), out.rend()};
-}
+constexpr std::size_t kMostFoldersRead = 63;  // above one row
 
 }  // namespace
 
@@ -33,10 +23,11 @@ std::vector<RowId> rows_down_to(MenderHost& host, const RowId& at) {
 class UnitMender::Paths {
  public:
   Paths(UnitMender& mender, const RowId& at, std::set<RowId>* read) : mender_(mender), read_(*read) {
-    for (auto& row : rows_down_to(mender.host_, at)) {
-      folders_[own_] = row.directory;
-      own_ += '/' + row.name;
-    }
+    const auto place_of = [&](const DirectoryId& id) { return last_of(mender.host_.names_of(id)); };
+    const auto way = walk_up(at.directory, place_of, kMostFoldersRead);
+    folders_[own_] = way.top;
+    for (const auto& [id, name] : way.folders) folders_[own_ += '/' + name] = id;
+    own_ += '/' + at.name;
   }
   const std::string& own() const { return own_; }
 

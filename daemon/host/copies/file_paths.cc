@@ -4,7 +4,6 @@
 
 #include "fs/format/fields.h"
 #include "fs/format/links.h"
-#include "fs/format/tops.h"
 #include "fs/merge/siblings.h"
 #include "fs/past/control.h"
 #include "fs/past/snapshots.h"
@@ -64,18 +63,35 @@ std::optional<std::string> FilePaths::of_top(const fs::DirectoryId& top) const {
 
 std::optional<std::string> FilePaths::of_folder(const fs::DirectoryId& folder) {
   const auto [known, is_new] = folders_.try_emplace(folder);
-  std::string below;
-  std::set<fs::DirectoryId> seen;  // moves on two hosts may have made a loop
-  for (auto id = folder; is_new && seen.insert(id).second;) {
-    if (const auto name = name_of(id)) {
-      below.insert(0, "/" + name->second);
-      id = name->first;
-      continue;
-    }
-    const auto top = !fs::is_local_top(id) ? of_top(id) : shared_ != nullptr ? shared_->of_folder(id) : std::string();
-    if (top) known->second = *top + below;
-  }
+  if (!is_new) return known->second;
+  // A file without a path counts as removed, so no folder is too deep.
+  const auto way = fs::walk_up(folder, std::bind_front(&FilePaths::name_of, this), SIZE_MAX);
+  const auto top = !fs::is_local_top(way.top) ? of_top(way.top)
+                   : shared_ != nullptr       ? shared_->of_folder(way.top)
+                                              : std::string();
+  if (top) known->second = way.path(*top);
   return known->second;
+}
+
+fs::NamePlace FilePaths::first_link(const fs::NamePlace& row) const {
+  const auto view = row.second == fs::kBodyName ? view_at(row) : fs::View();
+  return view.links.empty() ? row : view.links.front().second.place;
+}
+
+fs::FolderWay FilePaths::last_way_to(const fs::NamePlace& row) const {
+  return fs::walk_up(first_link(row).first, [this](const fs::DirectoryId& id) -> std::optional<fs::NamePlace> {
+    if (auto name = name_of(id)) return name;
+    const auto place =
+        fs::merge_places(store_.get({kVolumeHome, fs::partition_key(id), fs::place_key()}).value_or(Row{}));
+    if (const auto* last = place.now()) return fs::NamePlace{last->parent, last->name};
+    return std::nullopt;
+  });
+}
+
+std::string FilePaths::last_path(fs::NamePlace row) const {
+  row = first_link(row);
+  const auto way = last_way_to(row);
+  return way.path(of_top(way.top).value_or(fs::kUnknownFolders)) + "/" + row.second;
 }
 
 std::optional<std::string> FilePaths::in_snapshot(const RowFile& file) const {
@@ -84,25 +100,19 @@ std::optional<std::string> FilePaths::in_snapshot(const RowFile& file) const {
   const auto top = snapshot && !snapshot->way.empty() ? of_top(snapshot->way.front().place.first) : std::nullopt;
   if (!top) return std::nullopt;
   // The index knows only the present names, so each of them is looked up in the snapshot.
-  const auto had_name = [&](const fs::DirectoryId& id, const fs::NamePlace& name) {
-    const auto prefix = fs::partition_key(name.first) + name.second + '\0';
-    const auto rows = store_.scan(kVolumeHome, file.snapshot, prefix, {.rows = 1}).value_or(RowPage()).rows;
-    if (rows.empty() || !rows.front().first.starts_with(prefix)) return false;
-    const auto found = fs::record_in_snapshot(rows.front().first, rows.front().second);
-    return found && fs::decode_entry(found->second.version.value).value_or(fs::Entry()).directory_id == id;
-  };
-  auto below = file.place.second == fs::kBodyName ? std::string() : "/" + file.place.second;
-  std::set<fs::DirectoryId> seen;
-  for (auto id = file.place.first; !fs::is_top(id);) {
+  const auto way = fs::walk_up(file.place.first, [&](const fs::DirectoryId& id) -> std::optional<fs::NamePlace> {
     const auto name = name_of(id);
-    if (!name || !had_name(id, *name) || !seen.insert(id).second) {
-      below.insert(0, "/...");
-      break;
-    }
-    below.insert(0, "/" + name->second);
-    id = name->first;
-  }
-  return snapshot_path(*top, snapshot->name) + below;
+    if (!name) return std::nullopt;
+    const auto prefix = fs::partition_key(name->first) + name->second + '\0';
+    const auto rows = store_.scan(kVolumeHome, file.snapshot, prefix, {.rows = 1}).value_or(RowPage()).rows;
+    if (rows.empty() || !rows.front().first.starts_with(prefix)) return std::nullopt;
+    const auto found = fs::record_in_snapshot(rows.front().first, rows.front().second);
+    const bool had_name =
+        found && fs::decode_entry(found->second.version.value).value_or(fs::Entry()).directory_id == id;
+    return had_name ? name : std::nullopt;
+  });
+  const auto folder = way.path(snapshot_path(*top, snapshot->name) + (way.is_whole() ? "" : "/..."));
+  return file.place.second == fs::kBodyName ? folder : folder + "/" + file.place.second;
 }
 
 fs::View FilePaths::view_at(const fs::NamePlace& place) const {

@@ -1,4 +1,4 @@
-// Finds the file that a tree of blocks belongs to, and its path, from its row upwards. Reads the own store.
+// Finds the path of a row, and the file that a tree of blocks belongs to. Reads the own store.
 //
 // Threading: the thread of the host.
 #pragma once
@@ -6,6 +6,7 @@
 #include <map>
 
 #include "daemon/host/tree/row_index.h"
+#include "fs/rows/folder_way.h"
 
 namespace kinfs::daemon {
 
@@ -25,21 +26,26 @@ std::vector<RowFile> files_with_blocks(const RowKey& key, const Row& row);
 /// Returns the folder in which a mount shows a snapshot. `top` is the path of its volume, without a slash at the end.
 std::string snapshot_path(const std::string& top, const std::string& name);
 
-/// Use one for a moment only: it remembers the folders that it has seen.
 class FilePaths {
  public:
   /// For the store of local folders, `shared` finds their tops; without it, paths begin there.
   FilePaths(const Reader& store, const RowIndex& index, FilePaths* shared = nullptr)
       : store_(store), index_(index), shared_(shared) {}
   /// Returns a path as in fs/format/tops.h; nullopt if no name here leads to the file. In a snapshot, "..." stands for
-  /// folders that were moved or removed since.
+  /// folders that were moved or removed since. The object remembers the folders for this call, so use it briefly.
   std::optional<std::string> of(const RowFile& file);
+  /// Returns such a path for any row, also in a removed folder. It begins with fs::kUnknownFolders if the way or the
+  /// volume is not known. The row of a linked file has the path of its first link.
+  std::string last_path(fs::NamePlace row) const;
+  /// Returns the way of that path to the folder of `row`.
+  fs::FolderWay last_way_to(const fs::NamePlace& row) const;
 
  private:
   std::optional<fs::NamePlace> name_of(const fs::DirectoryId& folder) const;
   std::optional<std::string> of_folder(const fs::DirectoryId& folder);
   std::optional<std::string> of_top(const fs::DirectoryId& top) const;
   fs::View view_at(const fs::NamePlace& place) const;
+  fs::NamePlace first_link(const fs::NamePlace& row) const;
   std::optional<std::string> of_linked(const fs::NamePlace& body);
   std::optional<std::string> in_snapshot(const RowFile& file) const;
 

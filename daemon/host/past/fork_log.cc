@@ -17,8 +17,8 @@ constexpr std::ptrdiff_t kMostForksOfHost = 100;
 
 }  // namespace
 
-ForkLog::ForkLog(Store& store, const cluster::Node& node, PathOf path_of)
-    : store_(store), node_(node), path_of_(std::move(path_of)) {
+ForkLog::ForkLog(Store& store, const cluster::Node& node, FilePaths paths)
+    : store_(store), node_(node), paths_(std::move(paths)) {
   if (const auto found = store.past(kForksKey, {}, {.rows = 1}); found && !found->empty())
     forks_ = fs::unpack<std::vector<Fork>>(found->front().second).value_or(std::vector<Fork>());
 }
@@ -67,7 +67,7 @@ void ForkLog::report(Status& status) const {
   status.forks.emplace();
   std::map<std::string, std::ptrdiff_t> counts;
   for (const auto& [host, place] : forks_) {
-    status.forks->push_back({host, path_of_(place)});
+    status.forks->push_back({host, paths_.last_path(place)});
     ++counts[host];
   }
   for (const auto& [host, count] : counts) {

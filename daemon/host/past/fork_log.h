@@ -4,10 +4,10 @@
 // Threading: the thread of the node.
 #pragma once
 
-#include <functional>
 #include <string>
 #include <vector>
 
+#include "daemon/host/copies/file_paths.h"
 #include "daemon/host/service.h"
 #include "fs/past/records.h"
 #include "storage/disk/store.h"
@@ -21,9 +21,7 @@ inline constexpr const char* kForksKey = "forks";
 
 class ForkLog : public Service {
  public:
-  /// See PastService::path_of().
-  using PathOf = std::function<std::string(const fs::NamePlace&)>;
-  ForkLog(Store& store, const cluster::Node& node, PathOf path_of);
+  ForkLog(Store& store, const cluster::Node& node, FilePaths paths);
 
   std::vector<Command> commands() override;
   void report(Status& status) const override;
@@ -42,7 +40,7 @@ class ForkLog : public Service {
 
   Store& store_;
   const cluster::Node& node_;
-  PathOf path_of_;
+  const FilePaths paths_;
   std::vector<Fork> forks_;
   bool is_unsaved_ = false;
   std::uint64_t dismissed_clashes_ = 0;  // of Counters::dot_clashes, which a fork raises too

@@ -202,7 +202,7 @@ Task<Result<HandoverReport>> HistoryHandover::offer_part(HandoverRequest request
     if ((is_kept[i] && !lacks_blocks[i]) || !has_file_content(record)) continue;
     if (out.rest.is_to_roam && !record.version.tree) continue;
     const bool was_linked = record.name == fs::kBodyName && !record.from.second.empty();
-    out.left_behind.push_back({path_of_(was_linked ? record.from : age.place), record.size, record.went_ns});
+    out.left_behind.push_back({paths_.last_path(was_linked ? record.from : age.place), record.size, record.went_ns});
   }
   co_return out;
 }

@@ -14,6 +14,7 @@
 #pragma once
 
 #include "daemon/base/history_handover.h"
+#include "daemon/host/copies/file_paths.h"
 #include "daemon/host/host.h"
 #include "daemon/host/past/history.h"
 
@@ -41,9 +42,7 @@ struct HandBackCall : PackedCall<HandoverRequest, HandoverReport> {
 
 class HistoryHandover : public Service {
  public:
-  /// See PastService::path_of().
-  using PathOf = std::function<std::string(const fs::NamePlace&)>;
-  HistoryHandover(Host& host, fs::Env& env, PathOf path_of) : host_(host), env_(env), path_of_(std::move(path_of)) {}
+  HistoryHandover(Host& host, fs::Env& env, FilePaths paths) : host_(host), env_(env), paths_(std::move(paths)) {}
 
   std::vector<Command> commands() override;
   void tick() override;
@@ -66,7 +65,7 @@ class HistoryHandover : public Service {
 
   Host& host_;
   fs::Env& env_;
-  const PathOf path_of_;
+  const FilePaths paths_;
   std::int64_t adopts_until_ms_ = 0, lends_from_ms_ = 0;
 };
 

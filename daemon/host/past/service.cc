@@ -4,6 +4,7 @@
 
 #include "cluster/core/planted_bug.h"
 #include "daemon/base/status.h"
+#include "daemon/host/copies/file_paths.h"
 #include "daemon/host/copies/words.h"
 #include "daemon/host/past/removals.h"
 #include "daemon/host/past/return_log.h"
@@ -155,42 +156,12 @@ Result<std::vector<fs::PastVersion>> PastService::list(const fs::PastQuestion& q
   return page;
 }
 
-std::vector<fs::DirectoryName> PastService::way_to(fs::DirectoryId id) const {
-  constexpr std::size_t kMostDepth = 2048;  // moves on two hosts may have made a loop
-  const auto row_at = [&](const Bytes& key) {
-    return store_.get({kVolumeHome, fs::partition_key(id), key}).value_or(Row{});
-  };
-  if (const auto links = fs::view_of(row_at(fs::sort_key(fs::kBodyName)), fs::kBodyName).links; !links.empty())
-    id = links.front().second.place.first;
-  std::vector<fs::DirectoryName> out;
-  while (!fs::is_top(id)) {
-    auto names = index_.names_of(id);
-    if (const auto place = fs::merge_places(row_at(fs::place_key())); place.now() != nullptr)
-      names.push_back({place.now()->parent, place.now()->name});
-    if (names.empty() || out.size() == kMostDepth) return {};
-    out.push_back({{id, names.front().name}});
-    id = names.front().directory;
-  }
-  out.push_back({{id, ""}});
-  std::ranges::reverse(out);
+std::vector<fs::DirectoryName> PastService::way_to(const fs::DirectoryId& id) const {
+  const auto way = FilePaths(store_, index_).last_way_to({id, fs::kBodyName});
+  if (!way.is_whole()) return {};
+  std::vector<fs::DirectoryName> out(1, {{way.top, ""}});
+  for (const auto& folder : way.folders) out.push_back({folder});
   return out;
-}
-
-std::string PastService::path_of(fs::NamePlace place) const {
-  if (place.second == fs::kBodyName) {
-    const auto body = store_.get({kVolumeHome, fs::partition_key(place.first), fs::sort_key(fs::kBodyName)});
-    const auto links = fs::view_of(body.value_or(Row{}), fs::kBodyName).links;
-    if (!links.empty()) place = links.front().second.place;
-  }
-  const auto way = way_to(place.first);
-  if (way.empty()) return ".../" + place.second;
-  std::string out;
-  for (const auto& volume :
-       fs::volumes_in(store_.scan(kVolumeHome, fs::kTopsPartition, {}, {}).value_or(RowPage{}).rows)) {
-    if (fs::top_of(volume) == way.front().place.first) out = fs::path_prefix_of(volume);
-  }
-  for (const auto& folder : way) out += folder.place.second + "/";
-  return out + place.second;
 }
 
 /// In a large cluster, a host that was away may own none of these rows.

@@ -26,12 +26,10 @@ class PastService : public Service {
   void report(Status& status) const override;
   void tick() override;
   bool idle() const override { return !is_trimming_; }
-  /// Returns the directories from a top down to `id`, each with its own name; none if the way is not known.
-  std::vector<fs::DirectoryName> way_to(fs::DirectoryId id) const;
-  /// Returns a path as in fs/format/tops.h, also in a removed folder. It begins with "..." if the way is not known.
-  std::string path_of(fs::NamePlace place) const;
 
  private:
+  /// See MassChanges::WayTo.
+  std::vector<fs::DirectoryName> way_to(const fs::DirectoryId& id) const;
   void serve(const Call& call, const fs::PastQuestion& question, const Respond<fs::AnyPastCall>& respond);
   Result<Bytes> answer_peer(const Call& call, const fs::PastQuestion& question);
   Result<Bytes> answer(const fs::PastQuestion& question);

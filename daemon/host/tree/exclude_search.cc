@@ -4,7 +4,7 @@
 #include <memory>
 #include <utility>
 
-#include "fs/format/tops.h"
+#include "fs/rows/folder_way.h"
 #include "fs/rows/link_rows.h"
 #include "fs/settle/permission.h"
 
@@ -29,14 +29,15 @@ fs::RowPtr ExcludeSearch::stored(const fs::RowId& at) {
 }
 
 std::optional<std::vector<ExcludeFile>> ExcludeSearch::around(const fs::DirectoryId& folder) {
-  tree_ = {folder};
-  while (!fs::is_top(tree_.back())) {
-    const auto names = index_.names_of(tree_.back());
-    if (names.empty() || std::ranges::count(tree_, names.back().directory) != 0) return std::nullopt;
+  const auto place_of = [this](const fs::DirectoryId& id) {
+    const auto names = index_.names_of(id);
     read_.insert(names.begin(), names.end());
-    tree_.push_back(names.back().directory);
-  }
-  std::ranges::reverse(tree_);
+    return fs::last_of(names);
+  };
+  const auto way = fs::walk_up(folder, place_of, SIZE_MAX);
+  if (!way.is_whole()) return std::nullopt;
+  tree_ = {way.top};
+  for (const auto& [id, name] : way.folders) tree_.push_back(id);
   std::vector<ExcludeFile> out;
   // An outer repository may track files in an inner one.
   for (; !tree_.empty(); tree_.pop_back()) {

@@ -1,7 +1,7 @@
 #include "daemon/host/tree/folder_choices.h"
 
 #include "fs/format/links.h"
-#include "fs/format/tops.h"
+#include "fs/rows/folder_way.h"
 
 namespace kinfs::daemon {
 
@@ -65,14 +65,13 @@ bool FolderChoices::is_found(const std::string& path) const {
 FolderChoices::Chosen FolderChoices::of_name(const fs::NamePlace& name) {
   if (const auto own = chosen_.find(name); own != chosen_.end()) return own->second;
   if (last_folder_ && last_folder_->first == name.first) return last_folder_->second;
-  std::set<fs::DirectoryId> seen;  // moves on two hosts may have made a loop
-  for (auto folder = name.first; seen.insert(folder).second;) {
-    const auto own = chosen_.find({folder, ""});
-    if (own != chosen_.end() || fs::is_top(folder))
-      return last_folder_.emplace(name.first, own != chosen_.end() ? own->second : Chosen{}).second;
-    if (const auto above = index_.names_of(folder); !above.empty()) folder = above.back().directory;
-  }
-  return {FileChoice::kUnknown};
+  const auto place_of = [this](const fs::DirectoryId& id) {
+    return chosen_.contains({id, ""}) ? std::nullopt : fs::last_of(index_.names_of(id));
+  };
+  const auto way = fs::walk_up(name.first, place_of, SIZE_MAX);
+  const auto own = chosen_.find({way.top, ""});
+  if (own == chosen_.end() && !way.is_whole()) return {FileChoice::kUnknown};
+  return last_folder_.emplace(name.first, own != chosen_.end() ? own->second : Chosen{}).second;
 }
 
 FolderChoices::Chosen FolderChoices::of(const RowKey& key, const fs::View& view) {

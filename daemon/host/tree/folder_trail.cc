@@ -5,13 +5,11 @@
 
 #include "fs/format/keys.h"
 #include "fs/format/place.h"
-#include "fs/format/tops.h"
 #include "fs/merge/siblings.h"
+#include "fs/rows/folder_way.h"
 
 namespace kinfs::daemon {
 namespace {
-
-constexpr int kDeepestFolder = 4096;  // moves on two hosts may have made a loop
 
 std::vector<std::string> names_of_path(const std::string& path) {
   std::vector<std::string> out;
@@ -75,25 +73,22 @@ std::optional<FolderTrail> follow_folders(const Reader& store, const FolderTrail
     if (auto first = trail_at(store, known.first_path); first.last()) return first;
   }
   if (folders.empty()) return trail_at(store, known.path);
-  std::string path;
-  for (auto i = folders.size(); i < names.size(); ++i) path.append("/").append(names[i]);
   const auto volume = fs::split_volume(known.path).volume;
   const auto top = fs::top_of(volume);
-  auto id = folders.back();
-  for (int depth = 0; id != top; ++depth) {
+  const auto way = fs::walk_up(folders.back(), [&](const fs::DirectoryId& id) -> std::optional<fs::NamePlace> {
     // A folder has a place once it was moved, or another one was moved below it. Any other one is where it was.
     const auto place = stored_place(store, id);
     const auto at = static_cast<std::size_t>(std::find(folders.begin(), folders.end(), id) - folders.begin());
-    if (depth == kDeepestFolder || (place.now() == nullptr && at == folders.size())) return std::nullopt;
+    if (place.now() == nullptr && at == folders.size()) return std::nullopt;
     const auto move = place.now() != nullptr ? *place.now() : fs::Move{{}, at == 0 ? top : folders[at - 1], names[at]};
     const auto found = folders_near(store, move.parent, move.name);
-    const auto it = std::find_if(found.begin(), found.end(),
-                                 [&](const fs::Shown& shown) { return shown.entry.directory_id == id; });
-    if (it == found.end()) return std::nullopt;
-    path.insert(0, "/" + it->name);
-    id = move.parent;
-  }
-  auto out = trail_at(store, fs::path_prefix_of(volume) + path);
+    const auto it = std::ranges::find(found, id, [](const fs::Shown& shown) { return shown.entry.directory_id; });
+    return it == found.end() ? std::nullopt : std::optional(fs::NamePlace{move.parent, it->name});
+  });
+  if (way.top != top) return std::nullopt;
+  auto path = way.path(fs::path_prefix_of(volume));
+  for (auto i = folders.size(); i < names.size(); ++i) path.append("/").append(names[i]);
+  auto out = trail_at(store, path);
   out.first_path = known.first_path.empty() ? known.path : known.first_path;
   return out;
 }

@@ -6,7 +6,7 @@
 
 #include "fs/format/audience.h"
 #include "fs/format/rule_chain.h"
-#include "fs/format/tops.h"
+#include "fs/rows/folder_way.h"
 #include "fs/settle/local_survey.h"
 #include "fs/settle/permission.h"
 
@@ -35,7 +35,7 @@ class SurveyPage {
   }
   /// These two return nullopt if this host does not show the folder.
   std::optional<fs::NamePlace> shown_at(const fs::DirectoryId& id) const;
-  std::optional<Way> way_into(fs::DirectoryId id);
+  std::optional<Way> way_into(const fs::DirectoryId& id);
   Way enter(Way way, const fs::DirectoryId& id) const;
 
   const Reader& store_;
@@ -64,17 +64,13 @@ SurveyPage::Way SurveyPage::enter(Way way, const fs::DirectoryId& id) const {
   return way;
 }
 
-std::optional<SurveyPage::Way> SurveyPage::way_into(fs::DirectoryId id) {
-  std::vector<std::pair<fs::DirectoryId, std::string>> below;
-  while (!ways_.contains(id) && !fs::is_top(id)) {
-    auto at = shown_at(id);
-    if (!at || below.size() == PATH_MAX / 2) return std::nullopt;  // moves on two hosts may have made a loop
-    below.emplace_back(std::exchange(id, at->first), std::move(at->second));
-  }
-  if (!ways_.contains(id)) ways_[id] = enter({}, id);
-  auto way = ways_.at(id);
-  for (; !below.empty(); below.pop_back()) {
-    const auto& [next, name] = below.back();
+std::optional<SurveyPage::Way> SurveyPage::way_into(const fs::DirectoryId& id) {
+  const auto up =
+      fs::walk_up(id, [this](const auto& one) { return ways_.contains(one) ? std::nullopt : shown_at(one); });
+  if (!ways_.contains(up.top) && !up.is_whole()) return std::nullopt;
+  if (!ways_.contains(up.top)) ways_[up.top] = enter({}, up.top);
+  auto way = ways_.at(up.top);
+  for (const auto& [next, name] : up.folders) {
     way.path += name + "/";
     if (way.path.size() >= PATH_MAX) return std::nullopt;
     way = ways_[next] = enter(std::move(way), next);

@@ -8,7 +8,7 @@
 #include "fs/format/audience.h"
 #include "fs/format/cache_marks.h"
 #include "fs/format/path_pattern.h"
-#include "fs/format/tops.h"
+#include "fs/rows/folder_way.h"
 #include "fs/settle/finder.h"
 
 namespace kinfs::daemon {
@@ -16,7 +16,6 @@ namespace {
 
 constexpr std::int64_t kAuditInTickMs = 5;
 constexpr std::size_t kMostPatternsNamed = 10, kMostKeptFoldersNamed = 10;
-constexpr std::size_t kDeepestAudit = PATH_MAX / 2;
 constexpr const char* kIgnoreFileOfDevice = ".stignore";
 constexpr const char* kIgnoreFileOfGit = ".gitignore";
 
@@ -88,17 +87,13 @@ std::optional<PatternAudit::Folder> PatternAudit::locate_top(const fs::Directory
   return std::nullopt;
 }
 
-std::optional<PatternAudit::Folder> PatternAudit::locate(fs::DirectoryId id) const {
-  std::vector<std::pair<fs::DirectoryId, std::string>> way;
-  while (!fs::is_top(id)) {
-    const auto names = index_.names_of(id);
-    if (names.empty() || way.size() == kDeepestAudit) return std::nullopt;
-    way.emplace_back(std::exchange(id, names.back().directory), names.back().name);
-  }
-  auto out = locate_top(id);
-  for (; out && !way.empty(); way.pop_back()) {
-    const auto below = folders_at(*out, rules_in(*out), way.back().second);
-    const auto next = std::ranges::find(below, way.back().first, &Folder::id);
+std::optional<PatternAudit::Folder> PatternAudit::locate(const fs::DirectoryId& id) const {
+  const auto way = fs::walk_up(id, [this](const fs::DirectoryId& one) { return fs::last_of(index_.names_of(one)); });
+  auto out = locate_top(way.top);
+  if (!out) return out;
+  for (const auto& [inner, name] : way.folders) {
+    const auto below = folders_at(*out, rules_in(*out), name);
+    const auto next = std::ranges::find(below, inner, &Folder::id);
     if (next == below.end()) return std::nullopt;
     out = *next;
   }

@@ -45,7 +45,7 @@ class PatternAudit : public Service {
   std::vector<Folder> folders_at(const Folder& parent, const fs::RuleChain& rules, const std::string& name) const;
   /// These two return nullopt if no path leads to the folder.
   std::optional<Folder> locate_top(const fs::DirectoryId& id) const;
-  std::optional<Folder> locate(fs::DirectoryId id) const;
+  std::optional<Folder> locate(const fs::DirectoryId& id) const;
   std::set<Finding> judge(const Folder& folder) const;
   /// Returns up to `most` paths for which the finding still holds, and forgets the others that it meets.
   std::vector<std::string> confirm(const Finding& finding, std::size_t most) const;

@@ -90,19 +90,11 @@ std::vector<std::string> Withheld::paths_of(const RowKey& key) const {
   return out;
 }
 
-std::string Withheld::path_of(fs::NamePlace at) const {
-  const auto& store = access_.store();
-  FilePaths paths(store, index_);
-  for (std::set<fs::DirectoryId> seen; seen.insert(at.first).second;) {
-    if (auto path = paths.of({.place = at})) {
-      if (path->ends_with('/') && fs::split_volume(*path).below != "/") path->pop_back();
-      return *path;
-    }
-    const auto place =
-        fs::merge_places(store.get({kVolumeHome, fs::partition_key(at.first), fs::place_key()}).value_or(Row()));
-    if (const auto* last = place.now()) at = {last->parent, last->name + "/" + at.second};
-  }
-  return {};
+std::string Withheld::path_of(const fs::NamePlace& at) const {
+  auto path = FilePaths(access_.store(), index_).last_path(at);
+  if (path.starts_with(fs::kUnknownFolders)) return {};
+  if (path.ends_with('/') && fs::split_volume(path).below != "/") path.pop_back();
+  return path;
 }
 
 Task<Result<Bytes>> Withheld::accept(RowKey key) {

@@ -30,7 +30,7 @@ class Withheld : public Service {
   /// Returns at least one path, which may be empty.
   std::vector<std::string> paths_of(const RowKey& key) const;
   /// A folder that was removed has its last name. An empty name stands for the folder itself.
-  std::string path_of(fs::NamePlace at) const;
+  std::string path_of(const fs::NamePlace& at) const;
   Task<Result<Bytes>> accept(RowKey key);
 
   NodeAccess& access_;
