@@ -134,17 +134,22 @@ Task<Unit> NameChanges::leave_to_menders(Made made, RowId at) {
 
 /// Returns the name's last directory, if it was removed here, and gave the access that `directory` is to give. A mender
 /// may have brought it back for other hosts since.
-Task<std::optional<NameChanges::Removed>> NameChanges::find_removed(NewDirectory directory, std::uint64_t generation) {
-  const RowId at{directory.parent, std::string(directory.name)};
+Task<std::optional<NameChanges::Removed>> NameChanges::find_removed(NewDirectory directory, RowPtr row,
+                                                                    std::uint64_t generation) {
   auto ids = generation == 0 ? std::vector<DirectoryId>() : ids_of_earlier(directory, generation);
-  if (const auto own = removed_with_files_.extract(at); own && is_local_top(own.mapped()) == directory.is_local_top)
-    ids.insert(ids.begin(), own.mapped());
-  std::set<DirectoryId> kept;
-  if (const auto row = shared_.rows.known(at)) {
-    for (const auto& [dot, id] : kept_for_others(row->row, shared_.client.host_id())) {
-      if (is_local_top(id) == directory.is_local_top && kept.insert(id).second) ids.insert(ids.begin(), id);
-    }
+  const auto prefer = [&](const DirectoryId& id) {
+    if (is_local_top(id) != directory.is_local_top || is_own_top(id)) return;
+    std::erase(ids, id);
+    ids.insert(ids.begin(), id);
+  };
+  // The id of a directory that was renamed or imported does not follow from its name.
+  const NamePlace here{directory.parent, directory.name};
+  for (const auto& dot : row->view.hidden) {
+    const auto marker = facts_of(*row->row.find(dot));
+    if (marker.directory && marker.place.value_or(here) == here) prefer(*marker.directory);
   }
+  std::set<DirectoryId> kept;
+  for (const auto& [dot, id] : kept_for_others(row->row, shared_.client.host_id())) prefer(*kept.insert(id).first);
   for (const auto& id : ids) {
     auto page = co_await shared_.rows.scan(id, Bytes(), Moment{});
     if (!page) break;  // a host that is cut off from the last one's owners makes another one
@@ -154,7 +159,7 @@ Task<std::optional<NameChanges::Removed>> NameChanges::find_removed(NewDirectory
     if (!was_removed || !place.is_at(directory.parent, directory.name) || own == nullptr) continue;
     if (!has_same_access(own->attributes, directory.attributes)) continue;
     const bool is_empty = page->complete && std::all_of(page->rows.begin(), page->rows.end(),
-                                                        [](const auto& row) { return row.second->view.names.empty(); });
+                                                        [](const auto& one) { return one.second->view.names.empty(); });
     co_return Removed{id, std::move(page->place), own->row, is_empty};
   }
   co_return std::nullopt;
@@ -181,7 +186,7 @@ Task<Result<NameChanges::Made>> NameChanges::put_own_rows(Located located, Direc
   attributes.own_host = made.own_host;
   std::optional<Removed> again;
   if (made.own_host == kAllHosts) {
-    again = co_await find_removed(directory, *generation);
+    again = co_await find_removed(directory, located.row, *generation);
     made.id = again ? again->id : id_of_new(directory, ++*generation);
   } else {
     // It takes no generation, so that other hosts still agree on the id of their folder.
@@ -252,7 +257,6 @@ Task<Result<PlaceState>> NameChanges::check_empty(DirectoryId id, std::string na
   if (inside->place.place.of_later_release) {
     co_return fail(Errc::kFormat, name + " was moved or removed by a later version of kinfs: upgrade this host");
   }
-  if (inside->has_own_files || !inside->unseen.empty()) with_hidden_files_.insert(id);
   if (!inside->unseen.empty()) co_await release_own_folders(shared_.rows, id, *inside);
   co_return std::move(inside->place);
 }
@@ -408,10 +412,6 @@ Task<Result<bool>> NameChanges::remove_directory(Located located, std::string na
   if (!*removed && !(buried && *buried && has_gone_to(located, located.at))) co_return false;
   // On a full disk directories can be removed like files.
   if (!buried && buried.error().code != Errc::kNoSpace) co_return buried;
-  if (with_hidden_files_.erase(id) != 0) {
-    removed_with_files_[located.at] = id;
-    with_hidden_files_.insert(located.at.directory);
-  }
   shared_.inodes.unbind(node);
   co_return true;
 }

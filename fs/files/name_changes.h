@@ -73,7 +73,7 @@ class NameChanges {
     Row own;
     bool is_empty = false;
   };
-  Task<std::optional<Removed>> find_removed(NewDirectory directory, std::uint64_t generation);
+  Task<std::optional<Removed>> find_removed(NewDirectory directory, RowPtr row, std::uint64_t generation);
   Task<Result<Made>> put_own_rows(Located located, DirectoryAttributes attributes, std::uint64_t* generation,
                                   std::uint32_t thread);
   /// Returns whether `what` was removed; if not, others have changed its row.
@@ -89,10 +89,6 @@ class NameChanges {
   Lookup& lookup_;
   Attributes& attributes_;
   UnreadVersions& unread_;
-  // A removed directory stays for the files of other hosts, and a mkdir of its name is to find it. No marker tells its
-  // id, and a mender may come late.
-  std::set<DirectoryId> with_hidden_files_;  // also those above a removed one
-  std::map<RowId, DirectoryId> removed_with_files_;
 };
 
 }  // namespace kinfs::fs

@@ -44,6 +44,7 @@ bool is_well_formed(const format::Facts& in) {
          (in.origin() != format::Facts::CONTINUED || in.recent_size() > 0) &&
          in.place_directory().size() == (in.place_name().empty() ? 0 : sizeof(DirectoryId)) &&
          (in.last_content().empty() || in.last_content().size() == sizeof(Digest256)) &&
+         (in.directory().empty() || in.directory().size() == sizeof(DirectoryId)) &&
          std::all_of(in.changed().begin(), in.changed().end(),
                      [](const auto& c) { return c.attribute() < kAttributes; });
 }
@@ -142,6 +143,7 @@ Bytes encode(const Facts& facts) {
   }
   if (facts.went) out.set_went(facts.went->value);
   if (facts.last_content) out.set_last_content(Bytes(bytes_view(*facts.last_content)));
+  if (facts.directory) out.set_directory(Bytes(bytes_view(*facts.directory)));
   out.set_is_removal(facts.is_removal);
   out.set_outlasts_name(facts.outlasts_name);
   out.set_is_logged(facts.is_logged);
@@ -184,6 +186,7 @@ Result<Facts> decode_facts(const Version& version) {
   if (!in.last_content().empty()) {
     std::copy(in.last_content().begin(), in.last_content().end(), out.last_content.emplace().begin());
   }
+  if (!in.directory().empty()) std::ranges::copy(in.directory(), out.directory.emplace().begin());
   out.is_removal = in.is_removal();
   out.outlasts_name = in.outlasts_name();
   out.is_logged = in.is_logged();

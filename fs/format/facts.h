@@ -80,6 +80,7 @@ struct Facts {
   bool outlasts_name = false;             // the marker stays for late edits when another file takes the name
   std::optional<Hlc> went;                // set by menders: the file went at that time, before the marker was made
   std::optional<Digest256> last_content;  // of a directory that went: its content_digest()
+  std::optional<DirectoryId> directory;   // its id; old data has only the digest
   std::vector<std::int64_t> rights;       // of a file that was set aside: its mode, owner and group
 
   /// The other end of the hard link that this version ends: in a body the name, and under a name the body.

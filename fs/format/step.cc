@@ -54,8 +54,10 @@ Facts over_parent(const Step& step, Hlc now) {
     out.is_blank = past.is_blank && step.kind == Step::Kind::kWrite;
   }
   out.is_backup = past.is_backup && step.after != nullptr && step.kind == Step::Kind::kWrite;
-  if (step.after == nullptr && step.before->type == FileType::kDirectory)
+  if (step.after == nullptr && step.before->type == FileType::kDirectory) {
     out.last_content = content_digest(*step.before);
+    out.directory = step.before->directory_id;
+  }
   if (step.begins_file) out.identity.clear();
   if (step.kind != Step::Kind::kMoveHere) return out;
   out.placed = now;

@@ -161,7 +161,6 @@ Task<Result<RowClient::Inside>> RowClient::look_inside(DirectoryId id) {
     if (!page) co_return pass(std::move(page));
     if (is_first) inside.place = std::move(page->place);
     for (const auto& [name, row] : page->rows) {
-      inside.has_own_files |= has_own_files(row->row);
       for (const auto& shown : row->view.unseen) inside.unseen.emplace_back(name, shown.entry);
       for (const auto& shown : row->view.names) {
         inside.has_names = true;

@@ -54,7 +54,6 @@ class RowClient {
   /// Whether there are names in a directory: always asked for.
   struct Inside {
     bool has_names = false;
-    bool has_own_files = false;                 // of any host
     std::vector<DirectoryId> only_directories;  // empty unless all names are directories
     std::vector<std::pair<std::string, Entry>> unseen;  // see View::unseen, with their rows; whole only without files
     PlaceState place;
