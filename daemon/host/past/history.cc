@@ -218,8 +218,8 @@ void History::take_in(const fs::DirectoryId& directory, Departure one, std::int6
       !store_.has_hint(kJournal, RowKey{kVolumeHome, fs::partition_key(directory), fs::sort_key(record.name)});
   auto arrival = arrival_of(directory, std::move(one), block_bytes);
   arrival.may_be_thinned |= takes_all_for_steps_;
+  arrival.is_sent = is_sent;
   const auto stamp = append(std::move(arrival), now_ns, batch);
-  if (is_sent) lone_.was_sent(stamp);
   if (ended) pace_of(*ended).unshared = stamp;
 }
 

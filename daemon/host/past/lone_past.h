@@ -3,7 +3,7 @@
 // When the disk is short, such a version stays, and the node evicts copies of live files in its place
 // (cluster/core/upkeep/offline_eviction.h). Each version justifies the eviction of its own size, once.
 //
-// Nothing here is stored. After a start, each version that was written here counts as lone again. Does no I/O.
+// PastAge::is_sent says that a version is not lone. Nothing in this class is stored. Does no I/O.
 #pragma once
 
 #include <algorithm>
@@ -16,9 +16,6 @@ namespace kinfs::daemon {
 
 class LonePast {
  public:
-  /// The near hosts had confirmed this version before it left its row.
-  void was_sent(std::uint64_t stamp) { sent_.insert(stamp); }
-  bool is_sent(std::uint64_t stamp) const { return sent_.contains(stamp); }
   /// This version stays, although it was its turn to go. May be repeated.
   void keep(std::uint64_t stamp, std::uint64_t bytes) { credit_bytes_ += kept_.insert(stamp).second ? bytes : 0; }
   /// Returns how many of `bytes` the kept versions justify, and adds these to take_evictions().
@@ -43,11 +40,9 @@ class LonePast {
     credit_bytes_ = 0;
     return !std::exchange(kept_, {}).empty();
   }
-  /// The version has left the history.
-  void dropped(std::uint64_t stamp) { sent_.erase(stamp); }
 
  private:
-  std::set<std::uint64_t> sent_, kept_;  // stamps
+  std::set<std::uint64_t> kept_;  // stamps
   std::uint64_t credit_bytes_ = 0, to_evict_bytes_ = 0;
   std::int64_t unmet_bytes_ = 0;
 };

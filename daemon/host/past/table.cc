@@ -225,7 +225,8 @@ void PastTable::index_one(const Bytes& key, std::size_t bytes, PastArrival arriv
        .record_bytes = has_no_value(record) ? 0 : bytes,
        .block_bytes = arrival.block_bytes,
        .may_be_thinned = arrival.may_be_thinned,
-       .is_protected = arrival.is_protected},
+       .is_protected = arrival.is_protected,
+       .is_sent = arrival.is_sent},
       record, batch);
 }
 

@@ -34,6 +34,7 @@ struct PastAge {
   bool may_be_thinned = false;    // it is a step between two states of its file
   bool is_protected = false;  // for a day it goes last: a restore or a decision has replaced it, or a conflict needs it
   bool is_gap = false;
+  bool is_sent = false;  // the near hosts had confirmed it before it left its row on a roaming host; see lone_past.h
   static constexpr int kFirstFields = 8;
 
   std::uint64_t bytes() const { return record_bytes + block_bytes; }
@@ -42,7 +43,7 @@ struct PastAge {
   }
   static auto fields(auto& v) {
     return std::tie(v.place.first, v.place.second, v.stamp, v.came_ns, v.went_ns, v.record_bytes, v.block_bytes,
-                    v.may_be_thinned, v.is_protected, v.is_gap);
+                    v.may_be_thinned, v.is_protected, v.is_gap, v.is_sent);
   }
 };
 
@@ -57,10 +58,11 @@ struct PastArrival {
   bool is_protected = false;
   std::string changed_by;  // see Departure for these two
   std::int64_t mtime_ns = 0;
+  bool is_sent = false;  // see PastAge
   static constexpr int kFirstFields = 7;
   static auto fields(auto& v) {
     return std::tie(v.directory, v.record, v.block_bytes, v.may_be_thinned, v.moved_to.first, v.moved_to.second,
-                    v.markers, v.is_protected, v.changed_by, v.mtime_ns);
+                    v.markers, v.is_protected, v.changed_by, v.mtime_ns, v.is_sent);
   }
 };
 

@@ -119,7 +119,7 @@ bool History::is_lone(const Ranking& ranking, const PastAge& age) const {
   const bool is_for_own_disk =
       (&ranking == &by_records_ && table_.sums().record_bytes <= full_room_) ||
       (&ranking == &by_blocks_ && owners_.is_offline() && table_.sums().block_bytes <= block_room());
-  if (!keeps_lone_ || !is_for_own_disk || age.is_gap || lone_.is_sent(age.stamp)) return false;
+  if (!keeps_lone_ || !is_for_own_disk || age.is_gap || age.is_sent) return false;
   const auto record = table_.version(age.place, age.stamp);
   return record && record->version.dot.node == owners_.own().id;
 }
@@ -206,7 +206,6 @@ Result<void> History::drop(const PastAge& age, const std::optional<BlockTree>& t
   table_.drop(age, tree, &batch);
   if (tree) released_.insert(tree->file_id);
   lending_.refused.erase(age.stamp);
-  lone_.dropped(age.stamp);
   return table_.commit(batch);
 }
 
@@ -247,7 +246,8 @@ Result<void> History::renew(const PastAge& age, const fs::PastVersion& record, s
   table_.append({.directory = age.place.first,
                  .record = record,
                  .block_bytes = age.block_bytes,
-                 .is_protected = is_ancestor(age, record)},
+                 .is_protected = is_ancestor(age, record),
+                 .is_sent = age.is_sent},
                 now_ns, &batch);
   return drop(age, record.version.tree, std::move(batch)).and_then([this] { return index(); });
 }
@@ -322,7 +322,6 @@ Result<void> History::drop_content(const PastAge& age, fs::PastVersion record) {
   }
   if (tree) released_.insert(tree->file_id);
   lending_.refused.erase(age.stamp);
-  lone_.dropped(age.stamp);
   return table_.commit(batch).map([&] {
     const auto& sums = table_.sums();
     pending_.dropped(beyond(before.record_bytes, sums.record_bytes), beyond(before.block_bytes, sums.block_bytes),

@@ -89,6 +89,16 @@ class Family {
     world.wake(laptop);
     wait(30);
   }
+  void restart_laptop() {
+    mounts_[laptop].die();
+    world.crash(laptop, false);
+    world.restart(laptop);
+    mounts_.emplace_back(
+        world, laptop, [](const RowKey&, const Row&) {}, mounts_.size());
+    wait(30);
+  }
+  /// Returns the index of the mount that was made last, which save() takes in place of a host.
+  std::size_t last_mount() const { return mounts_.size() - 1; }
   /// Returns how many of these contents are neither in a file nor in the history.
   std::size_t lost(const Texts& wanted) {
     const auto found = read_history(world, mounts_.front(), 0, {"versions"});
@@ -243,6 +253,18 @@ TEST(LonePast, APastThatTheServerHasEvictsNothing) {
     home.come_home();
     EXPECT_EQ(home.lost(photos), 0U);
   }
+}
+
+TEST(LonePast, ARestartDoesNotForgetWhatWasSent) {
+  Family home({});
+  const auto films = home.save_all(0, "film", 6);
+  for (const auto& [name, text] : home.save_all(home.laptop, "photo", 5)) home.remove(home.laptop, name);
+  home.wait(10);
+  home.restart_laptop();
+  home.travel();
+  home.world.leave_free(home.laptop, kLaptopMargin);
+  home.save_all(home.last_mount(), "card", 6);
+  EXPECT_EQ(home.evicted(films), 0U);
 }
 
 TEST(LonePast, EvictsNeitherPinnedFilesNorLastCopies) {
