@@ -31,7 +31,8 @@ const UnreadVersions::Gone* UnreadVersions::note(const Located& what, const RowI
   const auto& name = what.at.name;
   if (!what.shown->plain || is_local(what.at.directory) || what.row->view.own_file) return nullptr;
   if (is_lock_name(name) || database_of(name) != name || shared_.restored_names.contains(what.at)) return nullptr;
-  const auto row = what.shown->entry.body ? shared_.rows.known(body_of(what.shown->entry)) : what.row;
+  const auto file_at = row_of_file(what.at, what.row->view);
+  const auto row = file_at == what.at ? what.row : shared_.rows.known(file_at);
   const auto is_other_name = [&](const auto& link) {
     const RowId at{link.second.place.first, link.second.place.second};
     return at != what.at && at != to;
@@ -39,7 +40,7 @@ const UnreadVersions::Gone* UnreadVersions::note(const Located& what, const RowI
   const auto* file = row && std::ranges::none_of(row->view.links, is_other_name) ? row->view.plain() : nullptr;
   if (file == nullptr || file->entry.type != FileType::kRegular || file->entry.unreadable || file->entry.size == 0)
     return nullptr;
-  gone_.put(what.at, {row, what.shown->version.event, shared_.env.real_ms(), is_removal},
+  gone_.put(what.at, {file_at, row, what.shown->version.event, shared_.env.real_ms(), is_removal},
             kGoneRowBytes + 3 * file->version.value.size());
   while (gone_.bytes() > kMostGoneBytes) gone_.erase(gone_.oldest().key);
   return gone_.find(what.at);
@@ -66,8 +67,11 @@ Task<Result<Unit>> UnreadVersions::keep(RowId at, Caller saver, std::optional<Ro
   // A person who gives the name to its sibling has seen the conflict, and settles it.
   const auto sibling = source ? parse_sibling_name(source->name) : std::nullopt;
   const bool is_save = !comes_back && !(sibling && RowId{source->directory, sibling->plain_name} == at);
-  const auto read =
-      is_save ? shared_.rows.history().read_before(at, *gone.row, unread, saver, gone.is_removal) : std::nullopt;
+  auto& history = shared_.rows.history();
+  auto read = is_save ? history.read_before(at, *gone.row, unread, saver, gone.is_removal) : std::nullopt;
+  // The program may have read a linked file by another name, which it has replaced before this last one.
+  if (is_save && !read && gone.file != at)
+    read = history.read_before(gone.file, *gone.row, unread, saver, gone.is_removal);
   if (read) {
     auto done = co_await put_back(at, gone, read->version.event);
     if (!done) co_return done;

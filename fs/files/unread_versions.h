@@ -4,7 +4,7 @@
 // first. The first call alone cannot be told from `mv` or `rm` by a person, which must work on a file that a colleague
 // has edited. So this class remembers the versions that have left their names of late, and decides when a program
 // writes the name again. If that program has read an older version (fs/rows/read_history.h), the unread one comes back
-// as a sibling.
+// as a sibling. A file that still has other names keeps the version under these, and gets no sibling.
 //
 // Threading: inside the strand.
 #pragma once
@@ -33,7 +33,8 @@ class UnreadVersions {
 
  private:
   struct Gone {
-    RowPtr row;       // shows the version under its plain name; that of the body, for the last name of a linked file
+    RowId file;       // the row of the name, or the body for the last name of a linked file
+    RowPtr row;       // its state, which shows the version under its plain name
     EventId ended{};  // what the marker under the name was made from
     std::int64_t since_ms = 0;  // Env::real_ms
     bool is_removal = false;    // see ReadHistory::read_before()

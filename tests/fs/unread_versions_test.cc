@@ -216,6 +216,44 @@ TEST_F(UnreadOnceLinked, ASaveByTwoRenames) {
   EXPECT_EQ(texts(), (Texts{"mine", "unread"}));
 }
 
+class UnreadLinked : public Unread {
+ protected:
+  void SetUp() override {
+    Unread::SetUp();
+    link();
+    read_and_miss_an_edit();
+  }
+  void link() { MUST(cluster.wait(a.fs.link(a.node_of("f").value(), kRootNode, "g", a.caller))); }
+  void save_by_removal() {
+    for (const auto* name : {"f", "g"}) ASSERT_TRUE(a.stat(name));
+    MUST(a.rm("f"));
+    MUST(a.write("f", "mine"));
+  }
+  void replace_the_other_name() {
+    MUST(a.rm("g"));
+    link();
+  }
+};
+
+TEST_F(UnreadLinked, TheOtherNameKeepsIt) {
+  save_by_removal();
+  agree({"f", "g"});
+  everywhere("g", "unread");
+}
+
+TEST_F(UnreadLinked, ASaveThatReplacesAllNames) {
+  save_by_removal();
+  replace_the_other_name();
+  EXPECT_EQ(texts(), (Texts{"mine", "mine", "unread"}));
+}
+
+TEST_F(UnreadLinked, ASaveOfWhatWasReadLeavesNoSibling) {
+  EXPECT_EQ(a.read("f"), "unread");
+  save_by_removal();
+  replace_the_other_name();
+  EXPECT_EQ(texts(), (Texts{"mine", "mine"}));
+}
+
 TEST_F(Unread, RmAndThenCpFromACopy) {
   read_and_miss_an_edit();
   run("rm");
