@@ -82,7 +82,7 @@ Task<Result<bool>> Renames::exchange(Ends ends) {
   if (!there) co_return pass(std::move(there));
   auto back = co_await half_of(reverse);
   if (!back) {
-    give_back(there->entry);
+    shared_.give_back(there->entry);
     co_return pass(std::move(back));
   }
   auto done = co_await put_exchange(&*there, &*back);
@@ -90,7 +90,7 @@ Task<Result<bool>> Renames::exchange(Ends ends) {
   const std::array halves{&*there, &*back};
   for (const auto* half : halves) {
     if (!*done) {
-      give_back(half->entry);
+      shared_.give_back(half->entry);
       continue;
     }
     shared_.note_moved(*half->ends.from.row, *half->ends.from.shown, half->entry);

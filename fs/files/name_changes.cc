@@ -361,16 +361,33 @@ bool NameChanges::has_gone_to(const Located& what, const RowId& to) const {
          });
 }
 
+/// Puts the removal of a file together with the sibling that stays (fs/merge/choice.h). The removal goes alone on a
+/// full disk, and if a sibling that is a pointer can get no new link.
+Task<Result<bool>> NameChanges::remove_choosing(Located what) {
+  if (const auto* chosen = chosen_beside(what.row->view, *what.shown, what.at.name)) {
+    auto anew = *chosen;
+    Result<Unit> linked = Unit{};
+    if (anew.entry.body) {
+      anew.entry.file_id = file_id(shared_.client.next_event());
+      linked = co_await add_link(shared_.rows, anew.entry, what.at);
+    }
+    Result<bool> removed = false;
+    if (linked) {
+      auto removing = remove_name(what.at.directory, removal(what, &anew));
+      removed = co_await removing;
+    }
+    if (removed.value_or(false)) shared_.note_moved(*what.row, *chosen, anew.entry);
+    if (removed ? !*removed : is_refusal(removed.error().code)) shared_.give_back(anew.entry);
+    if (linked && (removed || removed.error().code != Errc::kNoSpace)) co_return removed;
+  }
+  auto removing = remove_name(what.at.directory, removal(what));
+  co_return co_await removing;
+}
+
 Task<Result<bool>> NameChanges::remove_file(Located what) {
   FilePtr file = what.file;
   const auto node = numbers_.node_for(what.at, *what.row, *what.shown);
-  const auto* chosen = chosen_beside(what.row->view, *what.shown, what.at.name);
-  auto removing = remove_name(what.at.directory, removal(what, chosen));
-  auto removed = co_await removing;
-  if (!removed && removed.error().code == Errc::kNoSpace && chosen != nullptr) {  // a full disk takes only removals
-    auto only_removing = remove_name(what.at.directory, removal(what));
-    removed = co_await only_removing;
-  }
+  auto removed = co_await remove_choosing(what);
   if (!removed || !*removed) co_return removed;
   unread_.removed(what);
   if (!file || !file->attached()) file = files_.find_at(node, what.at);  // opened meanwhile

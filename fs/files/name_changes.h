@@ -76,7 +76,8 @@ class NameChanges {
   Task<std::optional<Removed>> find_removed(NewDirectory directory, RowPtr row, std::uint64_t generation);
   Task<Result<Made>> put_own_rows(Located located, DirectoryAttributes attributes, std::uint64_t* generation,
                                   std::uint32_t thread);
-  /// Returns whether `what` was removed; if not, others have changed its row.
+  /// These return whether `what` was removed; if not, others have changed its row.
+  Task<Result<bool>> remove_choosing(Located what);
   Task<Result<bool>> remove_file(Located what);
   Task<Result<bool>> remove_directory(Located located, std::string name);
   Task<Result<Unit>> cover_file(Located what);

@@ -257,7 +257,7 @@ Task<Result<bool>> Renames::move_within_row(Ends ends, PlaceState over) {
   std::vector<RowChange> rows;
   rows.push_back(shared_.rows.keeping_names(std::move(put)));
   auto done = co_await shared_.rows.put_over_known(ends.from_directory, std::move(rows));
-  if (done ? done->empty() : is_refusal(done.error().code)) give_back(entry);
+  if (done ? done->empty() : is_refusal(done.error().code)) shared_.give_back(entry);
   if (!done) co_return pass(std::move(done));
   if (done->empty()) co_return false;
   if (to != nullptr && to->entry.type == FileType::kDirectory) {
@@ -276,6 +276,7 @@ RowChange Renames::removal(const Ends& ends) {
   const auto& from = ends.from;
   const bool settles = !ends.linking && !ends.is_set_aside() && !step.is_restored;
   const auto* chosen = settles ? chosen_beside(from.row->view, *from.shown, from.at.name) : nullptr;
+  if (chosen != nullptr && chosen->entry.body) chosen = nullptr;  // a move puts no new link for it
   auto out = shared_.rows.removal(from.row, from.at.name, *from.shown, ends.to.at, std::move(step), chosen);
   if (!ends.linking) return out;
   const auto pointer =
@@ -297,7 +298,7 @@ Task<Result<bool>> Renames::remove_old_name(Ends ends) {
     if (ends.linking && !is_linked_by_program(*shared_.rows.known(from), ends.to.at)) {
       co_return co_await leave_to_menders(ends);
     }
-    if (ends.linking) give_back(ends.linking->old_pointer);
+    if (ends.linking) shared_.give_back(ends.linking->old_pointer);
     co_return true;
   }
   const auto row = shared_.rows.known(from);
@@ -316,7 +317,7 @@ Task<Result<bool>> Renames::leave_to_menders(Ends ends) {
     const auto first = pointer;
     pointer.file_id = file_id(shared_.client.next_event());
     auto added = co_await add_link(shared_.rows, pointer, ends.from.at);
-    give_back(added ? first : pointer);
+    shared_.give_back(added ? first : pointer);
     if (!added) co_return pass(std::move(added));
   }
   auto removal = this->removal(ends);
@@ -348,7 +349,7 @@ Task<Result<Entry>> Renames::entry_at_new_name(Ends ends) {
     auto pointer = pointer_to(*from.entry.body, from.entry.type, file_id(shared_.client.next_event()));
     auto added = co_await add_link(shared_.rows, pointer, ends.to.at);
     if (added) co_return pointer;
-    give_back(pointer);
+    shared_.give_back(pointer);
     co_return pass(std::move(added));
   }
   const bool keeps_id = from.plain || from.entry.unreadable;
@@ -358,12 +359,6 @@ Task<Result<Entry>> Renames::entry_at_new_name(Ends ends) {
   }
   co_return co_await holder_.copy(
       from.entry, keeps_id ? from.entry.file_id : file_id(shared_.client.next_event(), ends.to_directory));
-}
-
-/// Notes that `entry`, if it is a pointer, is in no row. While an undoing is owed, it may still be in one.
-void Renames::give_back(const Entry& entry) {
-  if (!entry.body || !shared_.rows.undoer().owed().empty()) return;
-  shared_.unlinked.emplace_back(Unlinked{body_of(entry), entry.file_id, {}, /*is_removal=*/false}, std::nullopt);
 }
 
 /// Puts `arrival`, and removes the old name. `state` gets that of the new name's row, once that is put.
@@ -440,7 +435,7 @@ Task<Result<bool>> Renames::move_to_row(Ends ends, PlaceState over, Caller calle
   std::optional<RowPtr> state;
   auto done = co_await put_move(ends, std::move(arrival), &state);
   if (done ? !*done : done.error().code == Errc::kNotFound || (!state && is_refusal(done.error().code)))
-    give_back(entry);
+    shared_.give_back(entry);
   if (!done || !*done) co_return done;
   shared_.note_moved(*ends.from.row, *from, entry);
   shared_.note_unlinked(*ends.to.row, dots, caller);

@@ -72,7 +72,6 @@ class Renames {
   std::vector<const Shown*> staying(const Ends& ends) const;
   Task<Result<bool>> move_to_row(Ends ends, PlaceState over, Caller caller);
   Task<Result<Entry>> entry_at_new_name(Ends ends);
-  void give_back(const Entry& entry);
   Task<Result<bool>> put_move(Ends ends, RowChange arrival, std::optional<RowPtr>* state);
   RowChange removal(const Ends& ends);
   // exchange.cc

@@ -57,6 +57,11 @@ void Shared::note_moved(const RowState& row, const Shown& from, const Entry& now
   }
 }
 
+void Shared::give_back(const Entry& entry) {
+  if (!entry.body || !rows.undoer().owed().empty()) return;
+  unlinked.emplace_back(Unlinked{body_of(entry), entry.file_id, {}, /*is_removal=*/false}, std::nullopt);
+}
+
 Result<DirectoryId> Shared::directory_of(std::uint64_t node) {
   auto inode = inode_of(node);
   if (!inode) return pass(std::move(inode));

@@ -40,6 +40,8 @@ struct Shared {
   void note_unlinked(const RowState& row, const std::vector<Dot>& dots, std::optional<Caller> saver = {});
   /// Notes that `from` is gone from `row`, and goes on as `now` under another name.
   void note_moved(const RowState& row, const Shown& from, const Entry& now);
+  /// Notes that `entry`, if it is a pointer, is in no row. While an undoing is owed, it may still be in one.
+  void give_back(const Entry& entry);
   StaleName name_of(const Inode& inode) const { return {inodes.node_of(inode.at.directory), inode.name}; }
 
   Client& client;

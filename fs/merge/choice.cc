@@ -7,10 +7,9 @@
 namespace kinfs::fs {
 namespace {
 
-/// Facts::undone means something else in a pointer, and lineages have no runs.
+/// Lineages have no runs.
 bool can_be_chosen(const Shown& one) {
-  return one.entry.type != FileType::kDirectory && !one.entry.body && !one.entry.unreadable &&
-         !one.version.facts.empty();
+  return one.entry.type != FileType::kDirectory && !one.entry.unreadable && !one.version.facts.empty();
 }
 
 /// Returns the earliest save that `known` lacks in the run of `last`, which `past` has seen. Other hosts may have any
@@ -28,14 +27,16 @@ Save first_unseen(Save last, const Facts& past, const Facts& known) {
 
 const Shown* chosen_beside(const View& view, const Shown& leaving, std::string_view name) {
   if (view.names.size() < 2 || view.own_file || is_lock_name(name) || !can_be_chosen(leaving)) return nullptr;
-  const auto found = std::ranges::find_if(
-      view.names, [&](const Shown& one) { return one.name != leaving.name && can_be_chosen(one); });
-  return found == view.names.end() ? nullptr : &*found;
+  const Shown* out = nullptr;
+  for (const auto& one : view.names) {
+    if (one.name != leaving.name && can_be_chosen(one) && (out == nullptr || out->entry.body)) out = &one;
+  }
+  return out;
 }
 
 std::vector<Save> saves_discarded(const Row& row, const View& view, const Shown& chosen, const std::vector<Dot>& dots) {
   std::vector<Save> out;
-  if (!can_be_chosen(chosen)) return out;
+  if (!can_be_chosen(chosen) || chosen.entry.body) return out;
   std::vector<const Shown*> discarded;
   Facts known;  // a save of any version that stays must not be listed, or the chosen one would replace that version
   known.see(chosen.facts);

@@ -268,6 +268,7 @@ RowChange RowClient::with_chosen(RowChange removal, const Shown& what, bool is_m
   if (chosen->plain && view.names.size() == 2) entry.branch.reset();
   // A plain name that moves is not discarded. It may come back, and its late changes are to follow it.
   Step step{.is_edit = is_moved && what.plain};
+  if (entry.body) step.kind = Step::Kind::kMoveOver;  // it ends the link of its parent
   auto row = removal.before->row;
   std::ranges::copy(removal.put.add, std::back_inserter(row.versions));
   if (!step.is_edit) step.undone = saves_discarded(row, view, *chosen, what.dots);

@@ -76,6 +76,38 @@ TEST_F(Choices, EachKeepsWhatTheyChose) {
   }
 }
 
+TEST_F(Choices, EachKeepsWhatTheyChoseInAFileWithSeveralNames) {
+  MUST(a.write("f", "first"));
+  MUST(cluster.wait(a.fs.link(a.node_of("f").value(), kRootNode, "g", a.caller)));
+  make_conflict("f", {&a, &b});
+  keep(a, "f", "host1", Way::kMv);
+  keep(b, "g", "host2", Way::kMv);
+  for (const auto* name : {"f", "g"}) EXPECT_EQ(texts(name), (Texts{"host1", "host2"}));
+}
+
+TEST_F(Choices, EachKeepsWhatTheyChoseIfASiblingIsAHardLink) {
+  for (const auto& kind : {std::pair(true, false), {false, true}, {true, true}}) {
+    for_all_ways([&](const std::string& name, Way one, Way other) {
+      if (one == Way::kResolve || other == Way::kResolve) return;  // the command uses the other ways for these
+      cut(b);
+      for (const auto& [host, is_link] : {std::pair(&a, kind.first), std::pair(&b, kind.second)}) {
+        const auto first = is_link ? host->client.host() + name : name;
+        MUST(host->write(first, host->client.host()));
+        if (is_link) MUST(cluster.wait(host->fs.link(host->node_of(first).value(), kRootNode, name, host->caller)));
+        later();
+      }
+      heal();
+      cut(b);
+      keep(a, name, "host1", one);
+      keep(b, name, "host2", other);
+      ASSERT_EQ(texts(name), (Texts{"host1", "host2"}));
+      const auto all = versions(c, name);
+      EXPECT_EQ(c.stat(all.at("host1"))->links, kind.first ? 2U : 1U);
+      EXPECT_EQ(c.stat(all.at("host2"))->links, kind.second ? 2U : 1U);
+    });
+  }
+}
+
 TEST_F(Choices, TheVersionThatNobodyChoseGoes) {
   for (const auto& [first, second] : {std::pair{"host1", "host2"}, {"host3", "host1"}, {"host2", "host3"}}) {
     for_all_ways([&, first = first, second = second](const std::string& name, Way one, Way other) {
