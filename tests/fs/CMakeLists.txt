@@ -39,7 +39,7 @@ target_sources(local_test PRIVATE far_clocks_test.cc linked_databases_test.cc un
                own_files_test.cc)
 
 add_executable(safe_saves_test fake_client.cc unread_versions_test.cc choice_test.cc room_check_test.cc
-               remade_folders_test.cc)
+               remade_folders_test.cc program_files_test.cc folder_way_test.cc)
 target_link_libraries(safe_saves_test PRIVATE kinfs_settle GTest::gtest GTest::gtest_main)
 gtest_discover_tests(safe_saves_test PROPERTIES TIMEOUT 120)
 
