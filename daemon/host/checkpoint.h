@@ -26,7 +26,7 @@ struct WatchState {
 struct Checkpoint {
   cluster::UpkeepState upkeep;
   bool is_mended = false;  // the menders had nothing to look at
-  std::uint64_t boot = 0;  // NodeMeta::boot of its run; an older release does not drop it, but counts its own start
+  std::uint64_t boot = 0;  // NodeMeta::boot of its run; old data may have the checkpoint of an earlier run
   WatchState copies = {};
   static constexpr int kFirstFields = 3;
   static auto fields(auto& v) { return std::tie(v.upkeep, v.is_mended, v.boot, v.copies); }

@@ -10,7 +10,7 @@
 
 namespace kinfs::daemon {
 
-/// The decoders get bytes of other hosts and releases: they must fail for malformed ones, and never throw.
+/// The decoders get bytes of other hosts: they must fail for malformed ones, and never throw.
 template <class E>
 concept Endpoint = requires(typename E::Request request, typename E::Response response) {
   { E::kName } -> std::convertible_to<const char*>;

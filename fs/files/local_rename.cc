@@ -68,7 +68,7 @@ Task<Result<Unit>> LocalRename::remove_originals(DirectoryId id, std::vector<Sho
 
 Task<Result<bool>> LocalRename::rename(RowId from, RowId to, bool may_replace, Caller caller) {
   const auto id = shared_.inodes.directory_at(from);
-  // `kinfs local` of each release needs these two renames to leave a folder shared.
+  // `kinfs local` needs these two renames to leave a folder shared.
   if (!id || is_local(*id) || from.name.starts_with(kUnfinishedPrefix) || to.name.ends_with(".kinfs-shared"))
     co_return false;
   const auto rule = co_await local_rule_for(shared_, to);

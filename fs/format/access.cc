@@ -47,11 +47,11 @@ bool is_private(const DirectoryAttributes& attributes) {
   return (attributes.mode & attributes.mode >> 3 & kMayList) != kMayList;
 }
 
-/// Returns the events of the calls of mkdir(2) from which `version` stems; none if an older release has changed it.
+/// Returns the events of the calls of mkdir(2) from which `version` stems; old data may tell none.
 std::set<EventId> makings_in(const Version& version, const DirectoryAttributes& attributes) {
   std::set<EventId> out;
   for (const auto& ancestor : facts_of(version).recent) out.insert(ancestor.event);
-  // Only mkdir(2) sets all attributes at once, in each release.
+  // Only mkdir(2) sets all attributes at once, in old data too.
   const auto set = attributes.mode_set;
   if (out.empty() && set != Hlc{} && attributes.owner_set == set && attributes.mtime_set == set) {
     out.insert(version.event);

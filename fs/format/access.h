@@ -1,7 +1,7 @@
 // Keeps what was put into a private directory private when another host makes a directory of the same name.
 //
 // The owner and the rights with which a directory is made are part of its id. So directories that differ in them are
-// two, and their names become siblings, on hosts of all releases.
+// two, and their names become siblings.
 //
 // chmod(2) and chown(2) cannot change an id. Directories that were made alike are one, also if one of them was made
 // private afterwards. The versions of its own row therefore say from which calls of mkdir(2) they stem, and a private
@@ -30,8 +30,8 @@ struct NewDirectory {
   bool is_local_top = false;
 };
 
-/// Returns the id of the directory. One that all may read, made by the owner of its parent, has the id that releases up
-/// to 08eb0ba give to each directory: such directories also merge during an upgrade.
+/// Returns the id of the directory. One that all may read, made by the owner of its parent, has the id that each
+/// directory has in old data, so that the two merge.
 DirectoryId id_of_new(const NewDirectory& made, std::uint64_t generation);
 /// Returns the ids that an earlier directory of this name and owner may have, the most likely first.
 std::vector<DirectoryId> ids_of_earlier(const NewDirectory& made, std::uint64_t generation);

@@ -76,7 +76,7 @@ struct Facts {
   bool has_strict_run = false;
 
   // Only markers have these.
-  bool is_removal = false;                // the file was removed, and not moved; markers of 747a78c do not say which
+  bool is_removal = false;                // the file was removed, and not moved; old data may not say which
   bool outlasts_name = false;             // the marker stays for late edits when another file takes the name
   std::optional<Hlc> went;                // set by menders: the file went at that time, before the marker was made
   std::optional<Digest256> last_content;  // of a directory that went: its content_digest()

@@ -74,8 +74,8 @@ bool has_lost(const Row& row, const DirectoryId& id) {
   });
 }
 
-/// Takes over what the names say: a mount may have died before it noted a move or a removal, and the first release
-/// notes none.
+/// Takes over what the names say: a mount may have died before it noted a move or a removal, and old data
+/// may have no such note.
 void learn(const DirectoryId& id, const std::map<RowId, RowPtr>& names, DirectoryPlace& place) {
   for (const auto& [at, row] : names) {
     const auto* shown = name_of(*row, id);
@@ -105,7 +105,7 @@ void learn(const DirectoryId& id, const std::map<RowId, RowPtr>& names, Director
   if (removed > std::max(now->clock, place.life.changed)) place.life = {removed, 0, true};
 }
 
-/// Sends a directory whose moves are all void to the top. No earlier place is known if an older release has moved it.
+/// Sends a directory whose moves are all void to the top. Old data may lack its earlier place.
 void give_a_place(DirectoryPlace* place) {
   if (place->now() == nullptr && !place->moves.empty()) place->add({Hlc{}, root_directory(), place->moves.back().name});
 }

@@ -1,5 +1,5 @@
 // Chooses the host whose versions get the plain names in a unit (fs/merge/units.h), and makes the marker that gives
-// them these names. The marker only changes the rank of a branch. It discards nothing, and all releases read it.
+// them these names. The marker only changes the rank of a branch. It discards nothing.
 //
 // The choice follows from one version, the *anchor*: for git, the tip of the branch that is checked out. Rows arrive
 // one by one, so an anchor that comes late may overturn a choice. But an anchor that was written after a choice is work

@@ -7,8 +7,7 @@
 
 namespace kinfs::fs {
 
-/// Any of the calls below. Its response stays encoded, so a daemon that passes it on keeps the fields of later
-/// releases.
+/// Any of the calls below. Its response stays encoded, so that a daemon can pass it on.
 struct AnyPastCall {
   static constexpr const char* kName = kPastCommand;
   using Request = PastQuestion;
@@ -38,7 +37,7 @@ using PastHostsCall = PastCall<PastQuestion::Verb::kHosts, std::vector<std::stri
 using PastListCall = PastCall<PastQuestion::Verb::kList, std::vector<PastVersion>>;
 using PastReadCall = PastCall<PastQuestion::Verb::kRead, PastVersion>;
 using PastStateCall = PastCall<PastQuestion::Verb::kState, HistoryState>;
-using PastRoomCall = PastCall<PastQuestion::Verb::kRoom, PastQuestion>;
+using PastRoomCall = PastCall<PastQuestion::Verb::kRoom, PastRoom>;
 using PastForgetCall = PastCall<PastQuestion::Verb::kForget, std::vector<std::string>>;
 using PastNamesCall = PastCall<PastQuestion::Verb::kNames, std::vector<DirectoryName>>;
 using PastReturnsCall = PastCall<PastQuestion::Verb::kReturns, Returns>;

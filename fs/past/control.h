@@ -26,7 +26,6 @@ struct VersionNote {
   Fate fate = Fate::kLive;
   DirectoryId body{};  // tells the files with hard links apart; else zero
   bool is_body_live = false;
-  static constexpr int kFirstFields = 6;
   static auto fields(auto& v) {
     return std::tie(v.name, v.host, v.came_ns, v.went_ns, v.size, v.fate, v.body, v.is_body_live);
   }

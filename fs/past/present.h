@@ -60,7 +60,7 @@ class PresentRights {
   const Traits& traits_of(const PastVersion& record);
   /// Returns the versions of the file in its row, from the last one found on.
   std::vector<const PastVersion*> later_versions(const FolderPtr& folder, Search* search);
-  /// Notes the returns that a row and its history show themselves. No daemon has noted those of older releases.
+  /// Notes the returns that a row and its history show themselves. Old data has no notes of them.
   void note_returns(const Row& row, const PastFolder& folder, bool is_moved, Search* search);
   /// Adds the noted returns for all ids of the search that `read` lacks.
   Task<Result<Unit>> read_returns(Search* search, std::set<FileId>* read);

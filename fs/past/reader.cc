@@ -189,7 +189,7 @@ Task<Result<Unit>> PastReader::read_live(DirectoryId id, PastFolder* folder) {
 }
 
 Task<Result<Unit>> PastReader::read_past(DirectoryId id, std::string host, PastFolder* folder) {
-  PastQuestion question{.host = host, .place = {id, ""}, .knows_gaps = true};
+  PastQuestion question{.host = host, .place = {id, ""}};
   for (;;) {
     auto page = co_await ask_host<PastListCall>(question);
     if (!page && (host.empty() || page.error().code != Errc::kUnavailable)) co_return pass(std::move(page));

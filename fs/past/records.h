@@ -3,6 +3,7 @@
 // All times are nanoseconds since 1970. Pure functions.
 #pragma once
 
+#include <algorithm>
 #include <cstdint>
 #include <limits>
 #include <map>
@@ -58,7 +59,7 @@ inline constexpr char kAdoptedMark = '+';
 /// Returns the key of PastVersion::stamps for a former keeper. It is no host's name.
 inline std::string former_keeper(NodeId host) { return "/" + std::to_string(static_cast<std::uint64_t>(host)); }
 
-/// PastVersion::witness in the records of releases that name none.
+/// PastVersion::witness in old data, which names none.
 inline constexpr NodeId kWitnessNotNoted{UINT64_MAX};
 
 struct PastVersion {
@@ -119,7 +120,7 @@ struct RunPart {
 struct Forgetting {
   NamePlace place;  // without a name: all rows of the directory, but its own
   /// The versions that came in this span; for a whole directory, or with `goes_by_end`, those that went in it. Only
-  /// release 0.3.0 names a span: with a wrong clock, that covers versions of the future.
+  /// old data names a span: with a wrong clock, that covers versions of the future.
   std::int64_t from_ns = 0, until_ns = 0;
   bool of_any_owner = false;
   std::uint32_t uid = 0;
@@ -163,13 +164,24 @@ struct HistoryLimits {
   static auto fields(auto& v) { return std::tie(v.days, v.room_mib); }
 };
 
+/// The room of one host's history.
+struct PastRoom {
+  std::uint64_t bytes = UINT64_MAX;       // that the disk can spare, with those that the history has
+  std::uint64_t full_bytes = UINT64_MAX;  // the limit that a person has set, or else the size of the disk
+  std::uint64_t block_bytes = 0;          // that the large versions of this history have, wherever they lie
+  std::int64_t term = 0;                  // changes whenever the host may not keep all records that it has adopted
+  /// Whether the disk lets the history grow by less than a tenth of `full_bytes`.
+  bool is_tight() const { return bytes < full_bytes && bytes - std::min(bytes, block_bytes) < full_bytes / 10; }
+  static auto fields(auto& v) { return std::tie(v.bytes, v.full_bytes, v.block_bytes, v.term); }
+};
+
 struct PastQuestion {
   enum class Verb : std::uint8_t {
     kHosts = 1,        // answered with the names of all other members
     kList = 2,         // with the abridged PastVersions of the directory that follow (name, stamp); none at the end
     kRead = 3,         // with the whole PastVersion at (name, stamp)
     kState = 4,        // with the HistoryState, after `limits` are set
-    kRoom = 5,         // between daemons: tells both rooms, and is answered with the same of the receiver
+    kRoom = 5,         // between daemons: tells `room`, and is answered with that of the receiver
     kForget = 6,       // once `orders` hold, with the obstacles to a purge, each as "HOST: WORDS"
     kNames = 7,        // with the live names of the directory, each a DirectoryName, if the host knows them
     kMassChanges = 8,  // with the recent ones, each a MassChange
@@ -181,18 +193,13 @@ struct PastQuestion {
   NamePlace place;
   std::uint64_t stamp = 0;
   HistoryLimits limits;
-  std::uint64_t room_bytes = 0;
+  PastRoom room;
   std::vector<Forgetting> orders;
-  std::uint64_t full_room_bytes = 0;  // if the disk were not nearly full; 0: the same
-  bool knows_gaps = false;            // kList is to have gaps, and the fates kEarly and kBound
-  bool is_for_rows = false;           // kHosts is to name none if the receiver keeps all rows
+  bool is_for_rows = false;  // kHosts is to name none if the receiver keeps all rows
   FileId file{};
-  std::uint64_t block_bytes = 0;  // kRoom: the size of the large versions in the history
-  std::int64_t term = 0;          // kRoom: changes whenever the host may not keep all records that it has adopted
-  static constexpr int kFirstFields = 8;
   static auto fields(auto& v) {
-    return std::tie(v.verb, v.host, v.place.first, v.place.second, v.stamp, v.limits, v.room_bytes, v.orders,
-                    v.full_room_bytes, v.knows_gaps, v.is_for_rows, v.file, v.block_bytes, v.term);
+    return std::tie(v.verb, v.host, v.place.first, v.place.second, v.stamp, v.limits, v.room, v.orders, v.is_for_rows,
+                    v.file);
   }
 };
 
@@ -227,7 +234,6 @@ struct HistoryState {
   bool is_shortened = false;               // versions within its days have gone for want of room
   std::uint64_t undoable_bytes = 0;        // `recent_bytes` may grow up to this, and all of these versions stay
   std::uint64_t undoable_block_bytes = 0;  // likewise for large files
-  static constexpr int kFirstFields = 8;
 
   /// Whether the history would keep a version of `size` bytes that a restore or a decision replaces. If so, counts it.
   bool take_room(std::uint64_t size);

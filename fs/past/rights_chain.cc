@@ -21,7 +21,7 @@ RightsChain::RightsChain(const DirectoryId& id, const PastFolder::Versions& vers
   for (const auto& [event, key] : keys) {
     auto& setting = settings_.at(key);
     const auto replaced = facts_of(versions.find(event)->second.version).seen;
-    // Older releases name no replaced versions. But mkdir(2) sets mode and owner at once, and a top begins open.
+    // Old data names no replaced versions. But mkdir(2) sets mode and owner at once, and a top begins open.
     bool is_first = !replaced.empty() || is_top(id) || setting.attributes.mode_set == setting.attributes.owner_set;
     for (const auto& save : replaced) {
       const auto known = keys.find(save.event);

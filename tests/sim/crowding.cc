@@ -68,7 +68,7 @@ void Crowding::judge_history(const std::vector<SimMount*>& mounts) {
   judge_rest();
   for (const auto host : members_of(world_)) {
     if (world_.usage(host).full) world_.reached.insert(Case::kFullToTheEnd);
-    const auto all = world_.daemon_of(host).history().versions({fs::root_directory(), name}, 0, 8, /*with_gaps=*/true);
+    const auto all = world_.daemon_of(host).history().versions({fs::root_directory(), name}, 0, 8);
     const auto is_lost = [&](const fs::PastVersion& one) { return one.name == name && one.is_gap(); };
     if (!crowded_.contains(host) && std::ranges::any_of(all.value(), is_lost))
       world_.complaints.insert(fmt::format("host{} has room, and drops a film from its history", host + 1));

@@ -35,7 +35,7 @@ Result<std::vector<OfferedRecord>> History::offer(NodeId self, std::uint64_t* ne
     if (bytes >= kOfferedBytes) break;
     bytes += age.record_bytes;
     *next = age.stamp + 1;
-    auto found = versions(age.place, age.stamp, 1, /*with_gaps=*/true);
+    auto found = versions(age.place, age.stamp, 1);
     if (!found) return pass(std::move(found));
     if (found->empty() || found->front().stamp != age.stamp) continue;
     auto& record = found->front();

@@ -67,7 +67,7 @@ History::History(Store& store) : store_(store), table_(store) {
     from = page.rows.back().first + '\0';
   }
   has_forgotten_ = false;  // PastSums::owes_purge tells of these orders
-  // Earlier releases have obeyed them without a purge of the blocks.
+  // In old data they were obeyed without a purge of the blocks.
   if (!orders_.empty() && block_purges_.last_ns == 0) block_purges_.pause_ns = fs::kDayNs;
   if (!table_.sums().owes_purge) to_sweep_.clear();
 }
@@ -257,8 +257,7 @@ Result<void> History::index() {
   return {};
 }
 
-Result<std::vector<fs::PastVersion>> History::versions(fs::NamePlace place, std::uint64_t stamp, std::size_t most,
-                                                       bool with_gaps) {
+Result<std::vector<fs::PastVersion>> History::versions(fs::NamePlace place, std::uint64_t stamp, std::size_t most) {
   if (auto done = index(); !done) return pass(std::move(done));
   for (;;) {
     auto page = table_.versions(place, stamp, most);
@@ -271,9 +270,7 @@ Result<std::vector<fs::PastVersion>> History::versions(fs::NamePlace place, std:
     for (auto& record : *page) {
       if (is_hidden(record)) record.drop_content();
     }
-    std::erase_if(*page, [&](const fs::PastVersion& record) {
-      return record.is_gap() || record.fate == fs::Fate::kEarly ? !with_gaps : is_hidden(record);
-    });
+    std::erase_if(*page, is_hidden);
     if (!page->empty()) return page;
   }
 }

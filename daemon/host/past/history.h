@@ -39,10 +39,9 @@ class History {
   Result<void> apply(Batch& batch, const std::vector<Row>& replaced, std::int64_t wall_ns);
   /// Brings table() and state() up to date with apply().
   Result<void> index();
-  /// Returns the next page of a directory's versions, from (place, stamp) on; none at the end. Leaves out those that
-  /// are forgotten, even if they could not be dropped. `with_gaps`: see PastQuestion::knows_gaps.
-  Result<std::vector<fs::PastVersion>> versions(fs::NamePlace place, std::uint64_t stamp, std::size_t most,
-                                                bool with_gaps = false);
+  /// Returns the next page of a directory's versions, from (place, stamp) on; none at the end. Returns gaps for
+  /// those that are forgotten, even if they could not be dropped.
+  Result<std::vector<fs::PastVersion>> versions(fs::NamePlace place, std::uint64_t stamp, std::size_t most);
   /// Drops some of what is forgotten, too old or beyond the room. Returns whether more is to be done at once.
   bool trim(std::int64_t wall_ns);
   /// `call` gets each record that goes whole. If it returns false, an expired record waits for a later trim().
@@ -81,8 +80,6 @@ class History {
   std::int64_t limit_changes() const { return limit_changes_; }
   /// Other hosts have the blocks of this history too. Each block stays while one of its owners has room.
   PastOwners& owners() { return owners_; }
-  /// Sets the least room of the others. It limits all blocks until owners() has a layout.
-  void set_others_room(const PastRoom& room, bool is_full) { others_room_ = room, is_other_full_ = is_full; }
   /// The versions that these members saw last do not expire: each may become the ancestor of a conflict.
   void set_absent(std::set<NodeId> members, std::int64_t wall_ns) { calendar_.set_absent(std::move(members), wall_ns); }
   /// See PastRoom for these two.
@@ -287,8 +284,6 @@ class History {
   bool is_tight_ = false;            // see PastRoom
   std::uint64_t spare_bytes_ = 0;    // of the disk, beyond its margin
   std::uint64_t awaited_bytes_ = 0;  // of the versions that this adoption keeps, and whose blocks are not here
-  PastRoom others_room_;
-  bool is_other_full_ = false;
   Shortage own_shortage_, others_shortage_;
   struct {
     std::uint64_t block_bytes = UINT64_MAX, own_bytes = UINT64_MAX;

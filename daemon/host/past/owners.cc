@@ -41,6 +41,16 @@ PastRoom PastOwners::greatest() const {
   return out;
 }
 
+PastOwner PastOwners::least() const {
+  PastOwner out;
+  for (const auto& one : others_) {
+    if (!one.is_up) continue;
+    out.room = {std::min(out.room.bytes, one.room.bytes), std::min(out.room.full_bytes, one.room.full_bytes)};
+    out.is_full |= one.is_full;
+  }
+  return out;
+}
+
 PastOwner PastOwners::weakest_among(const std::set<std::vector<NodeId>>& groups) const {
   const PastOwner* out = nullptr;
   for (const auto& group : groups) {

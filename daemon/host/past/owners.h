@@ -38,6 +38,8 @@ class PastOwners {
   std::vector<PastOwner> roomier() const;
   /// Returns the greatest of each number among the near hosts, in reach or not.
   PastRoom greatest() const;
+  /// Returns the least rooms of the others in reach. They limit all blocks until there is a layout.
+  PastOwner least() const;
   /// These return the bearer with the least room: of all blocks, and of those of a file of `size` bytes.
   PastOwner weakest_bearer() const;
   PastOwner weakest_bearer(const Bytes& file_id, std::uint64_t size) const;

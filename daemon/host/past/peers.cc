@@ -7,10 +7,6 @@ namespace {
 
 constexpr std::uint64_t kIdsOfOneStart = 1'000'000;  // ids that lie further apart are of different starts
 
-PastRoom room_in(const fs::PastQuestion& told) {
-  return {told.room_bytes, std::max(told.room_bytes, told.full_room_bytes), told.block_bytes, told.term};
-}
-
 bool is_much_the_same(const PastRoom& a, const PastRoom& b) {
   const auto is_close = [](std::uint64_t x, std::uint64_t y) { return std::max(x, y) - std::min(x, y) <= x / 16; };
   // On a tight disk, the other histories must follow each version that this one gives up.
@@ -81,52 +77,33 @@ void PastPeers::tell_room(const PastRoom& room, std::int64_t now_ms) {
     if (other.told && is_much_the_same(room, *other.told)) continue;
     other.told = room;
     other.is_being_told = true;
-    const auto take = [this, to = id, known_id = other.room_id](const Result<fs::PastQuestion>& answer) {
+    const auto take = [this, to = id, known_id = other.room_id](const Result<PastRoom>& answer) {
       auto& asked = others_[to];
       asked.is_being_told = false;
-      if (answer && asked.room_id == known_id) asked.room = room_in(*answer);
+      if (answer && asked.room_id == known_id) asked.room = *answer;
       if (!answer && (answer.error().code == Errc::kUnavailable || answer.error().code == Errc::kTimeout))
         asked.told.reset();
     };
-    send<fs::PastRoomCall>(id, room.as_question(), now_ms, take);
+    send<fs::PastRoomCall>(id, {.room = room}, now_ms, take);
   }
 }
 
-fs::PastQuestion PastPeers::swap_rooms(NodeId from, std::uint64_t id, const fs::PastQuestion& told,
-                                       const PastRoom& own) {
+PastRoom PastPeers::swap_rooms(NodeId from, std::uint64_t id, const PastRoom& told, const PastRoom& own) {
   auto& other = others_[from];
   if (id > other.room_id || other.room_id - id >= kIdsOfOneStart) {
     other.room_id = id;
-    other.room = room_in(told);
+    other.room = told;
   }
   if (other.told && !is_much_the_same(own, *other.told)) other.told.reset();  // the answer may arrive or not
-  return own.as_question();
-}
-
-PastRoom PastPeers::block_room() const {
-  PastRoom out;
-  for (const auto& [id, other] : others_) {
-    if (!other.peer.is_up || !other.peer.is_near) continue;
-    // Until a host has told its room, only a full disk is known.
-    const auto room = other.room.value_or(PastRoom{other.peer.is_full ? 0 : UINT64_MAX});
-    out = {std::min(out.bytes, room.bytes), std::min(out.full_bytes, room.full_bytes)};
-  }
-  return out;
+  return own;
 }
 
 std::vector<PastOwner> PastPeers::near_hosts() const {
   std::vector<PastOwner> out;
   for (const auto& [id, other] : others_) {
-    if (other.peer.is_near) out.push_back({id, other.room.value_or(PastRoom{}), other.peer.is_up, other.peer.is_full});
+    if (other.peer.is_near) out.push_back({id, other.room, other.peer.is_up, other.peer.is_full});
   }
   return out;
-}
-
-bool PastPeers::is_one_full() const {
-  return std::ranges::any_of(others_, [](const auto& one) {
-    const auto& peer = one.second.peer;
-    return peer.is_up && peer.is_near && peer.is_full;
-  });
 }
 
 }  // namespace kinfs::daemon

@@ -35,12 +35,8 @@ class PastPeers {
 
   /// Tells this host's room to the hosts in reach that do not know it.
   void tell_room(const PastRoom& room, std::int64_t now_ms);
-  /// Takes the question `id` of another host, which tells its room. Returns the answer, which tells `own`.
-  fs::PastQuestion swap_rooms(NodeId from, std::uint64_t id, const fs::PastQuestion& told, const PastRoom& own);
-  /// Returns the least rooms of the near hosts in reach.
-  PastRoom block_room() const;
-  /// Whether one of them takes no more blocks.
-  bool is_one_full() const;
+  /// Takes the question `id` of another host, which tells its room. Returns `own`, as the answer.
+  PastRoom swap_rooms(NodeId from, std::uint64_t id, const PastRoom& told, const PastRoom& own);
   /// Returns the near hosts, in reach or not.
   std::vector<PastOwner> near_hosts() const;
 
@@ -49,7 +45,7 @@ class PastPeers {
     PastPeer peer;
     std::int64_t silent_until_ms = 0;
     std::optional<PastRoom> told;  // of this host
-    std::optional<PastRoom> room;
+    PastRoom room;
     std::uint64_t room_id = 0;  // of its question that told the room last
     bool is_being_told = false;
     bool has_answered = false;  // since it last counted as up: the answer of a host that is back precedes that news

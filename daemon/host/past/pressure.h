@@ -8,21 +8,7 @@
 
 namespace kinfs::daemon {
 
-struct PastRoom {
-  std::uint64_t bytes = UINT64_MAX;       // that the disk can spare, with those that the history has
-  std::uint64_t full_bytes = UINT64_MAX;  // the limit that a person has set, or else the size of the disk
-  std::uint64_t block_bytes = 0;          // that the large versions of this history have, wherever they lie
-  std::int64_t term = 0;                  // see PastQuestion
-  /// Whether the disk lets the history grow by less than a tenth of `full_bytes`.
-  bool is_tight() const { return bytes < full_bytes && bytes - std::min(bytes, block_bytes) < full_bytes / 10; }
-  fs::PastQuestion as_question() const {
-    return {.verb = fs::PastQuestion::Verb::kRoom,
-            .room_bytes = bytes,
-            .full_room_bytes = full_bytes,
-            .block_bytes = block_bytes,
-            .term = term};
-  }
-};
+using fs::PastRoom;
 
 /// A disk that is nearly full may have room again in a moment. So the history gives way only to what is written to
 /// kinfs meanwhile, and step by step while the disk refuses blocks for long.

@@ -65,7 +65,7 @@ Result<Bytes> PastService::answer_peer(const Call& call, const fs::PastQuestion&
   if (question.verb == fs::PastListCall::kVerb && node_.would_wait(inside))
     return fail(Errc::kUnavailable, "it keeps this folder back after a theft; see `kinfs status` there");
   if (question.verb != fs::PastRoomCall::kVerb) return answer(question);
-  return fs::PastRoomCall::encode_response(peers_.swap_rooms(call.peer, call.id, question, room_for_others()));
+  return fs::PastRoomCall::encode_response(peers_.swap_rooms(call.peer, call.id, question.room, room_for_others()));
 }
 
 Result<Bytes> PastService::answer(const fs::PastQuestion& question) {
@@ -116,7 +116,7 @@ Result<std::vector<std::vector<fs::DirectoryName>>> PastService::removals() {
 }
 
 Result<fs::PastVersion> PastService::read(const fs::PastQuestion& question) {
-  auto found = history_.versions(question.place, question.stamp, 1, /*with_gaps=*/true);
+  auto found = history_.versions(question.place, question.stamp, 1);
   if (!found) return pass(std::move(found));
   if (found->empty() || found->front().stamp != question.stamp || found->front().is_gap())
     return fail(Errc::kNotFound, "the version has left the history");
@@ -134,12 +134,12 @@ Result<fs::HistoryState> PastService::state(const fs::PastQuestion& question) {
 }
 
 Result<std::vector<fs::PastVersion>> PastService::list(const fs::PastQuestion& question) {
-  auto page = history_.versions(question.place, question.stamp + 1, kPastPage, question.knows_gaps);
+  auto page = history_.versions(question.place, question.stamp + 1, kPastPage);
   if (!page) return pass(std::move(page));
   for (auto& record : *page) record.abridge();
   const auto known_ns = history_.table().sums().known_since_ns;
   const bool is_first = question.place.second.empty() && question.stamp == 0;
-  if ((!page->empty() && !is_first) || !question.knows_gaps || known_ns == 0) return page;
+  if ((!page->empty() && !is_first) || known_ns == 0) return page;
   // A host that keeps only its share of the rows sees only the changes of some directories.
   const auto own = store_.scan(kVolumeHome, fs::partition_key(question.place.first), {}, {.rows = 1});
   if (!node_.keeps_all_files() && (!own || own->rows.empty())) return page;
@@ -202,15 +202,12 @@ Task<Result<Unit>> PastService::sweep_snapshots() {
 /// A roaming host makes room by evicting blocks.
 PastRoom PastService::room_for_others() const {
   if (node_.roams(node_.self())) return {};
-  if (!all_shed()) return {history_.room(), history_.full_room()};
   const auto block_mib = history_.table().sums().block_bytes >> 20;  // less is not worth a message
   return {history_.room(), history_.full_room(), block_mib << 20, term()};
 }
 
 /// A start may have found a new or a repaired disk.
 std::int64_t PastService::term() const { return started_ns_ + history_.limit_changes(); }
-
-bool PastService::all_shed() const { return bug_ != cluster::PlantedBug::kLeastRoom; }
 
 void PastService::look_at_others() {
   history_.set_absent(look_at_members(), env_.wall_ns());
@@ -230,13 +227,13 @@ std::set<NodeId> PastService::look_at_members() {
     if (!is_up) absent.insert(id);
   }
   may_lack_orders_ |= peers_.set(members, !node_.roams(node_.self())) && !node_.keeps_all_files();
-  history_.set_others_room(peers_.block_room(), peers_.is_one_full());
   auto near = peers_.near_hosts();
   History::Terms terms{{node_.self(), term()}};
   for (const auto& one : near) terms[one.id] = one.room.term;
   history_.set_terms(std::move(terms));
   history_.owners().set_others(std::move(near));
-  if (all_shed() && node_.knows_members() && std::exchange(layout_, node_.layout()) != node_.layout()) {
+  const bool knows_owners = node_.knows_members() && bug_ != cluster::PlantedBug::kLeastRoom;
+  if (knows_owners && std::exchange(layout_, node_.layout()) != node_.layout()) {
     std::vector<std::vector<NodeId>> owners(kPartitions);
     for (std::size_t partition = 0; partition < owners.size(); ++partition) owners[partition] = node_.owners(partition);
     history_.owners().set_layout(node_.self(), node_.roams(node_.self()), std::move(owners));

@@ -41,7 +41,6 @@ class PastService : public Service {
   Result<fs::HistoryState> state(const fs::PastQuestion& question);
   void look_at_others();
   std::set<NodeId> look_at_members();
-  bool all_shed() const;
   /// Whether each near host has said last that it has all of its files whole.
   bool are_near_hosts_whole() const;
   void pass_on_duty();

@@ -32,7 +32,7 @@ TreeRef past_ref(const BlockTree& tree, std::uint64_t stamp, bool is_used) {
   return {tree, {kVolumeHome, {}, {}}, with_stamp(Bytes(kPastHolder), stamp), is_used ? 0U : 1U};
 }
 
-/// Such a record needs no entry in the journal, and so release 0.3.0 passes over the kinds that it does not know.
+/// Such a record needs no entry in the journal.
 bool has_no_value(const fs::PastVersion& record) {
   return record.fate == fs::Fate::kTrace || record.fate == fs::Fate::kEarly || record.is_gap();
 }
@@ -113,7 +113,7 @@ Result<std::optional<fs::PastVersion>> PastTable::whole(ByteView value) const {
   auto arrival = fs::unpack<PastArrival>(found->empty() ? ByteView() : found->front().second);
   if (!arrival) return std::nullopt;
   record->version = std::move(arrival->record.version);
-  // Release 0.3.0 has these facts only in the journal.
+  // Old data has these facts only in the journal.
   if (!arrival->moved_to.second.empty()) record->from = arrival->moved_to;
   if (!arrival->markers.empty()) note_end({.versions = std::move(arrival->markers)}, &*record);
   return std::move(*record);

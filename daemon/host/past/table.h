@@ -74,7 +74,7 @@ struct PastSums {
   fs::HistoryLimits limits{30, fs::HistoryLimits::kNoLimit};
   std::uint64_t versions = 0, record_bytes = 0, block_bytes = 0;
   std::uint64_t last_stamp = 0;
-  std::uint64_t hourly_until = 0, daily_until = 0;  // only release 0.3.0 uses these
+  std::uint64_t hourly_until = 0, daily_until = 0;  // only old data has values here
   std::int64_t known_since_ns = 0;                  // each version that went later has a record; 0: not begun
   std::int64_t lost_until_ns = 0;                   // the last version that was dropped for want of room went then
   bool owes_purge = false;                          // the store's files may hold forgotten bytes

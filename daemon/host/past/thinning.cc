@@ -79,7 +79,7 @@ std::uint64_t History::total_room() const {
 }
 
 std::uint64_t History::block_room() const {
-  return std::min(total_room(), (owners_.has_layout() ? owners_.greatest() : others_room_).full_bytes);
+  return std::min(total_room(), (owners_.has_layout() ? owners_.greatest() : owners_.least().room).full_bytes);
 }
 
 PastRoom History::sure_room() const {
@@ -94,7 +94,7 @@ bool History::bears_all() const {
 }
 
 PastOwner History::weakest_bearer() const {
-  if (!owners_.has_layout()) return {.room = others_room_, .is_full = is_other_full_};
+  if (!owners_.has_layout()) return owners_.least();
   const auto out = owners_.weakest_bearer();
   return !lending_.refused.empty() && room_ < out.room.bytes ? owners_.own() : out;
 }

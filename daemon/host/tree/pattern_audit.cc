@@ -217,7 +217,7 @@ void PatternAudit::report(Status& status) const {
     status.add_own(
         Problem::Kind::kLocalPattern, "has a pattern for local folders that covers shared ones",
         "`kinfs status` names the pattern for root; withdraw it with `kinfs local --undo --name PATTERN FOLDER`. "
-        "If all hosts are to keep it, upgrade them, and run that command without --undo, as the folder's owner");
+        "If all hosts are to keep it, run that command without --undo, as the folder's owner");
   }
 }
 

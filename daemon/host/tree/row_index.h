@@ -5,9 +5,9 @@
 //   'i' list row            the row is on that List
 //   'i' '!'                 the index is whole; the value names its version and the last start (NodeMeta::boot)
 //
-// Entries change in the batch of their row, so a crash leaves both in step. An older release keeps no index, but it
-// counts its start, and so does the repair of a damaged database. The index is then built anew from all rows, some at a
-// time. It may name too many rows, because a damaged row cannot tell which entries it had.
+// Entries change in the batch of their row, so a crash leaves both in step. Old data and a repaired database have
+// counted a start that kept no index. The index is then built anew from all rows, some at a time.
+// It may name too many rows, because a damaged row cannot tell which entries it had.
 //
 // Threading: the thread of the node.
 #pragma once

@@ -68,7 +68,7 @@ Result<Bytes> UseKeeper::take_notes(const Arguments& arguments) {
   if (!roams()) notes->clear();
   const auto changes = log_.changes();
   for (auto& note : *notes) {
-    if (note.kind > fs::UseNote::Kind::kImport) continue;  // of a later release
+    if (note.kind > fs::UseNote::Kind::kImport) continue;
     const auto key = row_for(note);
     if (key) note.row = fs::tag_of(key->partition_key, key->sort_key);
     if (!fs::directory_of(fs::partition_in(note.row))) continue;

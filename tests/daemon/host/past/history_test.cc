@@ -65,7 +65,12 @@ class HistoryTest : public testing::Test {
     return out;
   }
 
-  std::vector<fs::PastVersion> listed() { return history_->versions({fs::root_directory(), ""}, 0, 100).value(); }
+  /// Returns the first versions that have their contents.
+  std::vector<fs::PastVersion> listed() {
+    auto out = history_->versions({fs::root_directory(), ""}, 0, 100).value();
+    std::erase_if(out, [](const fs::PastVersion& one) { return one.is_gap() || one.fate == fs::Fate::kEarly; });
+    return out;
+  }
   /// Overwrites the first entry of a kind.
   void damage(const char* kind) {
     Batch batch;
@@ -201,7 +206,7 @@ TEST_F(HistoryTest, ASalvageLeavesGapsAndRaisesTheBound) {
   ASSERT_TRUE(store_->apply(loss));
   restart();
   EXPECT_EQ(kept_after(0), (Sequences{2, 3, 4}));
-  EXPECT_TRUE(history_->versions({fs::root_directory(), ""}, 0, 100, true).value().at(0).is_gap());
+  EXPECT_TRUE(history_->versions({fs::root_directory(), ""}, 0, 100).value().at(0).is_gap());
   EXPECT_EQ(history_->state().versions, 3U);
   const auto salvaged_ns = now_ns_;
   restart();
@@ -231,7 +236,7 @@ TEST_F(HistoryTest, TheVersionBeforeAWipeOutlastsTheSteps) {
   EXPECT_EQ(std::ranges::count(kept, work.event.sequence), 1);
   EXPECT_TRUE(history_->state().is_shortened);
   EXPECT_EQ(kept.at(0), 1U);  // the first two states of a run are no steps
-  EXPECT_TRUE(history_->versions({fs::root_directory(), ""}, 0, 3, /*with_gaps=*/true)->at(2).is_gap());
+  EXPECT_TRUE(history_->versions({fs::root_directory(), ""}, 0, 3)->at(2).is_gap());
 }
 
 TEST_F(HistoryTest, TheAncestorOutlastsACutOfWeeksAndItsConflict) {

@@ -78,7 +78,7 @@ struct Household {
     return run_to_end(world, std::move(asking)).and_then(HandoverCall::decode_response).value().left_behind.size();
   }
   fs::PastVersion record_of(std::size_t host, const std::string& name) {
-    auto all = history(host).versions({fs::root_directory(), name}, 0, 8, /*with_gaps=*/true).value();
+    auto all = history(host).versions({fs::root_directory(), name}, 0, 8).value();
     std::erase_if(all, [&](const fs::PastVersion& one) { return one.name != name || one.size != kFilmBytes; });
     return all.at(0);
   }

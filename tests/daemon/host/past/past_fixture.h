@@ -155,7 +155,7 @@ class HostsWithHistory : public LateEdits {
     if (question.verb == PastQuestion::Verb::kState) return pack(history.state());
     if (question.verb == PastQuestion::Verb::kForget && question.orders.empty()) return Bytes();
     if (question.verb != PastQuestion::Verb::kList) return fail(Errc::kUnsupported, "the test has no answer");
-    auto page = history.versions(question.place, 0, 1000, /*with_gaps=*/true).value();
+    auto page = history.versions(question.place, 0, 1000).value();
     page.push_back({.fate = Fate::kBound, .went_ns = history.table().sums().known_since_ns});
     const auto* const keeper = std::ranges::find_if(keepers_, is_asked);
     const auto& id = question.place.first;

@@ -22,7 +22,7 @@ class PastNetwork {
       for (const unsigned host : {0U, 1U}) step(host);
     }
     for (const unsigned host : {0U, 1U})
-      is_right_ &= calls_[host].idle() && hosts_[host].block_room().bytes == rooms_[1 - host].bytes;
+      is_right_ &= calls_[host].idle() && hosts_[host].near_hosts().at(0).room.bytes == rooms_[1 - host].bytes;
     return is_right_ && answers_ > 0 && answers_ < ends_.size() && std::ranges::count(ends_, 1) == std::ssize(ends_);
   }
 
@@ -58,7 +58,7 @@ class PastNetwork {
       auto answer = bytes;
       if (question.verb == fs::PastQuestion::Verb::kRoom) {
         answer = fs::pack(hosts_[host].swap_rooms(NodeId{1 - host}, bug_ == Bug::kOldRoomCounts ? now_ms_ : id,
-                                                  question, rooms_[host]));
+                                                  question.room, rooms_[host]));
       }
       post([=, this] {
         calls_[1 - host].answered(to, bug_ == Bug::kAnswerTakesLatestId ? latest_ids_[host] : id,
