@@ -22,7 +22,7 @@ bool is_whole_piece(const std::string& path) {
   return ::stat(path.c_str(), &st) == 0 && static_cast<std::uint64_t>(st.st_blocks) * 512 >= kPieceBytes;
 }
 
-/// A step may rewrite two tables, and those of releases before 0.5.0 exceed the usual ballast.
+/// A step may rewrite two tables, and those of old data may exceed the usual ballast.
 std::uint64_t pieces_for_large_tables(const std::string& path) {
   constexpr std::uint64_t kLargestUsualBytes = 36 << 20;
   std::uint64_t largest = 0, second = 0;

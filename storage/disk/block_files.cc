@@ -142,7 +142,7 @@ void BlockFiles::read_mark() {
   if (!std::getline(file, line)) return;
   if (std::istringstream(line) >> at.first && segment_line(at.first) == line + "\n") doubt_from_ = at.first;
   if (!std::getline(file, line)) return;
-  // An earlier release renews the first line alone.
+  // In old data, the first line may be newer than the second.
   if (std::istringstream(line) >> at.first >> at.second && position_line(doubt_from_, at.second) == line + "\n") {
     lost_from_ = marked_ = at;
   }

@@ -11,7 +11,7 @@
 // A process that died may have left bytes in the kernel that no sync() covers any more. The file SYNCED names a
 // segment below which all bytes are synced. The first sync() after an open syncs all other segments. SYNCED is
 // written after the sync that it records, so it never claims too much. Without the file, all segments are synced
-// again. Its second line says up to which byte the last sync reached; earlier releases did not write that line.
+// again. Its second line says up to which byte the last sync reached; old data may lack that line.
 //
 // Why blocks are not in RocksDB (tests/bench/block_bench.cc, 128 MiB in blocks of 256 KiB, a sync every 8 MiB,
 // ext4; bytes written for each byte of data, and speed): block files 1.00, 198 MB/s; plain values 3.00, 139; BlobDB

@@ -63,7 +63,7 @@ void name_partition(Bytes& bits, std::uint16_t partition) {
 
 NodeMeta after_damage(NodeMeta meta, const std::set<std::uint16_t>& partitions) {
   meta.run.clear();
-  ++meta.boot;  // as after a run of an older release: records that name the last start are out of date
+  ++meta.boot;  // so records that name the last start are out of date
   for (const auto partition : partitions) {
     for (std::size_t at = partition; at < meta.floors.size(); at += kPartitions) meta.floors[at] = {};
     name_partition(meta.incomplete, partition);

@@ -4,7 +4,7 @@
 // The *spare* of an entry has the same value, and "x" before its key. It lies in the family of the past, and so in
 // other tables. Only salvage and export read spares, and they check each one by the hash of its block.
 //
-// Earlier releases keep no spares, but they count their starts, and so does the repair of a database. So a seal beside
+// Old data and a repaired database may have counted starts that kept no spares. So a seal beside
 // the node's record names the last start that kept the spares in step.
 //
 // Threading: the thread that writes.

@@ -19,8 +19,8 @@
 
 namespace kinfs {
 
-/// The key of the entry that says that all sums are there. Releases without sums of keys use another one, so the sums
-/// are made anew after an upgrade, and after a step back.
+/// The key of the entry that says that all sums are there. Old data without sums of keys has another one, so its
+/// sums are made anew.
 inline constexpr ByteView kAllSumsKey = "all3";
 
 class RocksItems {

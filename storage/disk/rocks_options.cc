@@ -120,8 +120,8 @@ rocksdb::ColumnFamilyOptions family_options(std::size_t family, const std::share
 
 rocksdb::Status open_with(const rocksdb::DBOptions& options, const std::string& folder, bool rewrites,
                           OpenedDatabase& out) {
-  // One shard, because a block that is larger than its shard is read anew at each lookup. The tables of earlier
-  // releases have their whole index in one block. Only one thread serves reads, so more shards would gain nothing.
+  // One shard, because a block that is larger than its shard is read anew at each lookup. The tables of old
+  // data have their whole index in one block. Only one thread serves reads, so more shards would gain nothing.
   const auto cache = rocksdb::NewLRUCache(kBlockCacheBytes, /*num_shard_bits=*/0);
   std::vector<rocksdb::ColumnFamilyDescriptor> wanted;
   for (std::size_t i = 0; i < kFamilies; ++i) wanted.emplace_back(kFamilyNames[i], family_options(i, cache));

@@ -2,7 +2,7 @@
 //
 //  1. A group of patches (rocks_patches.h) keeps its stem and all records while any of its blocks lives. So the living
 //     blocks move to a new group, which ends the old one. Only this step runs on the thread that writes.
-//  2. A segment keeps an erased block if the process ends before the next sync. Earlier releases also left the edges of
+//  2. A segment keeps an erased block if the process ends before the next sync. Old data also has the edges of
 //     each block there. So all bytes to which the index does not point are wiped.
 //  3. RocksDB's logs and tables keep replaced entries until they are compacted.
 //

@@ -145,7 +145,7 @@ class Salvage {
       key.remove_prefix(RocksIndex::kSparePrefix.size());
       damaged.erase(hash_of(key));
       if (Bytes known; db_.Get({}, families_[kBlocks], key, &known).IsNotFound())
-        add_block(has_all_patches, key, value, Trust::kDoubtful);  // an earlier release may have erased the block
+        add_block(has_all_patches, key, value, Trust::kDoubtful);  // old data keeps spares of erased blocks
     });
     for (const auto& [hash, entry] : damaged) add_block(has_all_patches, entry.first, entry.second, Trust::kDamaged);
   }

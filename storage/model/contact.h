@@ -32,8 +32,7 @@ struct ContactBook {
 /// The book is stored apart from the node's record. `boot` is that of the
 /// record (NodeMeta::boot).
 Bytes encode_contacts(const ContactBook& book, std::uint64_t boot);
-/// Returns a book that is not kept if the bytes cannot be read, or are of another `boot`: an earlier release has run
-/// since.
+/// Returns a book that is not kept if the bytes cannot be read, or are of another `boot`, as in old data.
 ContactBook decode_contacts(ByteView bytes, std::uint64_t boot);
 
 }  // namespace kinfs

@@ -509,7 +509,7 @@ Result<NodeMeta> decode_meta(ByteView bytes) {
   return meta;
 }
 
-/// Earlier releases refuse new fields. They take this for a client's reference, and let it run out.
+/// The reference of a member keeps its two hosts in the field of the holder.
 static Bytes stored_holder(const TreeRef& ref) {
   Bytes out = ref.holder;
   if (ref.holder != kMemberHolder) return out;
