@@ -42,10 +42,12 @@ bool is_shared_backup(const RowId& at, const RowState& row, const Facts& marker)
 }
 
 /// Whether `marker` leads to a backup, and its editor has written the name anew. That save replaces the marker only in
-/// a row without siblings. A late edit must stay here, since the next save overwrites the backup.
+/// a row without siblings or late edits. These must stay here, since the editor removes or overwrites the backup.
 bool is_saved_since(const RowState& row, const Facts& marker) {
   const auto is_new_file = [&](const Version& version) {
-    return marker.self.hlc < version.hlc && !only_keeps_names(version) && !facts_of(version).is_same_file(marker);
+    if (version.hlc <= marker.self.hlc || only_keeps_names(version)) return false;
+    const bool is_of_editor = version.event.client == marker.self.event.client && !version.tombstone;
+    return is_of_editor || !facts_of(version).is_same_file(marker);
   };
   return marker.is_backup && std::ranges::any_of(row.row.versions, is_new_file);
 }

@@ -128,6 +128,19 @@ TEST_F(LongApart, AnEditDoesNotFollowABackupBesideASibling) {
   EXPECT_EQ(texts_of_f(), (std::multiset<std::string>{"a", "c", "sibling"}));
 }
 
+TEST_F(LongApart, AnEditThatArrivesDuringASaveTakesNothingIntoTheBackup) {
+  MUST(c.write("f", "c"));
+  EXPECT_EQ(a.read("f"), "old,");
+  MUST(a.mv("f", "f~"));
+  cluster.heal();
+  later();
+  MUST(a.write("f", "a"));
+  heal();
+  MUST(a.rm("f~"));
+  heal();
+  EXPECT_EQ(texts_of_f(), (std::multiset<std::string>{"a", "c"}));
+}
+
 TEST_F(LongApart, AnEditDoesNotFollowAFileThatWasMovedAsideAndRemoved) {
   MUST(c.write("f", "c"));
   MUST(a.mv("f", "4F2A"));
