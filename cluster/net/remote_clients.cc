@@ -96,6 +96,12 @@ void RemoteClients::take(std::uint64_t number, Connection& c, ByteView header, S
     return mute(c, received ? "it sent an answer; clients send requests" : received.error().text);
   }
   auto& request = received->value;
+  if (request.format != kFormat) {
+    ++counters_.malformed;
+    send(c,
+         answer_of(request.id, Error{Errc::kRefused, "the two hosts run different releases: upgrade the older one"}));
+    return hang_up(number);  // so a mount tries the next host
+  }
   const auto of_host = use_of(c.host);
   if (c.bytes_waiting >= kWithRefusals * limits_.answer_bytes_waiting ||
       of_host.answer_bytes >= kConnectionsWorth * limits_.answer_bytes_waiting) {
@@ -122,10 +128,6 @@ void RemoteClients::take(std::uint64_t number, Connection& c, ByteView header, S
   if (ttl_ms == 0) {
     ++counters_.dropped_late;
     return reply(number, request.id, Error{Errc::kTimeout, "the request came to the daemon after its deadline"});
-  }
-  if (request.format != kFormat) {
-    reply(number, request.id, Error{Errc::kRefused, "that host runs another release of kinfs: upgrade the older one"});
-    return hang_up(number);  // so a mount tries the next host
   }
   on_request_(number, request.id, std::get<Request>(std::move(request.body)), ttl_ms);
 }

@@ -119,11 +119,21 @@ TEST(RemoteClients, AClientThatSpeaksAsANodeIsNotHeard) {
     ASSERT_TRUE(client.send(encode(lie).header));
     ASSERT_TRUE(
         daemon.node.thread.wait_until([&] { return daemon.node.transport->client_counters().malformed > before; }));
-    // Nor is what it says afterwards.
+    // Nor is what it says afterwards. It may be told that it has another format.
     ASSERT_TRUE(client.send(1, UsageRequest{}));
-    EXPECT_FALSE(client.next(5));
+    while (const auto told = client.next(5)) EXPECT_TRUE(std::holds_alternative<Error>(std::get<Answer>(told->body)));
   }
   EXPECT_EQ(daemon.node.count(), 0u);
+  EXPECT_EQ(daemon.counters().requests, 0u);
+}
+
+TEST(RemoteClients, AClientOfAnotherFormatIsToldWhyAndSentOn) {
+  const Identity a, b;
+  FakeRemote daemon(b, {a.member, b.member});
+  RawClient client(a.client_keys(), b.member);
+  ASSERT_TRUE(client.send(encode(ClientFrame{1, 1000, {}, Request{UsageRequest{}}, kFormat + 1}).header));
+  EXPECT_EQ(std::get<Error>(std::get<Answer>(client.next().value().body)).code, Errc::kRefused);
+  EXPECT_EQ(client.next().value().id, ClientFrame::kFarewell);
   EXPECT_EQ(daemon.counters().requests, 0u);
 }
 
