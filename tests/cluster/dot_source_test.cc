@@ -56,7 +56,11 @@ TEST_F(CoreTest, NoStartVouchesForWhatWasBeforeIt) {
 
 TEST_F(CoreTest, ADotOfOursThatWeDoNotKnowEndsWhatWeVouchFor) {
   config.quorum = {1, 1, 1};
-  start();
+  const auto start_with_dates = [this] {
+    start();
+    for (const auto peer : {NodeId{2}, NodeId{3}}) receive(peer, 0, Gossip{config.members, true});
+  };
+  start_with_dates();
   Bytes partition_key = "a";
   while (node->owners(partition_of(VolumeId{2}, partition_key)).front() != config.self) partition_key += "a";
   const auto put_here = [&](Row base) {
@@ -79,7 +83,7 @@ TEST_F(CoreTest, ADotOfOursThatWeDoNotKnowEndsWhatWeVouchFor) {
   // The former life has used the next counters too, on other rows.
   EXPECT_GT(disk.meta()->value().counter_floor, known.counter + 100'000'000);
   syncs = true;
-  start();
+  start_with_dates();
   put_here({});
   const auto& result = std::get<PutResult>(answers.front()).rows.front();
   EXPECT_GT(result.added.front().counter, known.counter + 1'000'000);

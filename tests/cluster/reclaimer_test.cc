@@ -26,6 +26,16 @@ class ReclaimerTest : public CoreTest {
         return id;
     }
   }
+  /// Starts a ring with two copies, where only the first owner reclaims. Returns a file of host 2 and this node.
+  Bytes file_of_host_2() {
+    config.quorum = {2, 1, 2};
+    start();
+    for (int i = 0;; ++i) {
+      Bytes id = "file" + std::to_string(i);
+      const auto owners = node->owners(partition_of(VolumeId{2}, block_partition_key({VolumeId{2}, id, 0, {}})));
+      if (owners == std::vector{NodeId{2}, config.self}) return id;
+    }
+  }
   BlockKey put(const Bytes& file, const Bytes& bytes, std::uint64_t span = 0) {
     const BlockKey key{VolumeId{2}, file, span, sha256(bytes)};
     receive(NodeId{2}, 1'000'000 + ++events, WriteBlock{key, share(bytes), false, {}});
@@ -65,6 +75,8 @@ class ReclaimerTest : public CoreTest {
       if (at < known.size()) reply.trees.push_back(known[at]);
       if (at + 1 < known.size()) reply.after = std::to_string(at + 1);
       receive(m.to, m.id, reply);
+    } else if (std::holds_alternative<ListNeeds>(m.body)) {
+      receive(m.to, m.id, ListNeedsReply{});
     } else if (const auto* read = std::get_if<ReadBlock>(&m.body)) {
       const auto it = elsewhere.find(read->key);
       receive(m.to, m.id, ReadBlockReply{it == elsewhere.end() || m.to != NodeId{2} ? nullptr : it->second});
@@ -206,11 +218,7 @@ TEST_F(ReclaimerTest, TheWayDownALargeTreeLeadsToItsSpan) {
 }
 
 TEST_F(ReclaimerTest, AnOwnerThatIsToldKeepsWhatWasPutThereOfLate) {
-  Bytes file;
-  const auto first_owner = [&] {
-    return node->owners(partition_of(VolumeId{2}, block_partition_key({VolumeId{2}, file, 0, {}}))).front();
-  };
-  for (int i = 0; file.empty() || first_owner() != NodeId{2}; ++i) file = "file" + std::to_string(i);
+  const auto file = file_of_host_2();
   const auto old = put(file, "old");
   play(9);
   const auto young = put(file, "young");
@@ -223,11 +231,7 @@ TEST_F(ReclaimerTest, AnOwnerThatIsToldKeepsWhatWasPutThereOfLate) {
 }
 
 TEST_F(ReclaimerTest, AnOrderToEraseABlockThatARowHereNamesIsRefused) {
-  Bytes file;
-  const auto first_owner = [&] {
-    return node->owners(partition_of(VolumeId{2}, block_partition_key({VolumeId{2}, file, 0, {}}))).front();
-  };
-  for (int i = 0; file.empty() || first_owner() != NodeId{2}; ++i) file = "file" + std::to_string(i);
+  const auto file = file_of_host_2();
   const auto named = put(file, "named");
   const auto unused = put(file, "unused");
   write(file, 0, named.hash);

@@ -302,8 +302,6 @@ TEST_F(CoreTest, WhatWasLostIsNotTakenForAbsentUntilAllOthersWereComparedWith) {
   const auto page = next<ReadPageReply>(0);
   ASSERT_TRUE(page);
   EXPECT_TRUE(std::get<ReadPageReply>(page->body).lacks);
-  receive(NodeId{2}, 76, ReadRow{key, {}, false});  // by an earlier version, which would take it for all there is
-  ASSERT_TRUE(next<Refusal>(0));
   // Both others have nothing else: they answer what they are asked. Rows come first.
   bool asked_for_rows = false, asked_for_blocks = false;
   for (int i = 0; i < 2000 && node->lacks_blocks(); ++i) {

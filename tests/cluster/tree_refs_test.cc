@@ -40,6 +40,7 @@ class TreeRefsTest : public CoreTest {
     for (int i = 0; i < seconds; ++i) {
       hear_peers();
       tick(1000);
+      while (const auto asked = next<ListNeeds>(0)) receive(asked->to, asked->id, ListNeedsReply{});
     }
   }
 };

@@ -174,7 +174,7 @@ class Booting(Joining):
     def test_damaged_local_folders_need_attention(self):
         host = self.one
         self.init(host, "--mount", SHARED)
-        wait_until(lambda: host.run("kinfs", "local", f"{SHARED}/d").returncode == DONE, 30, "level 2")
+        wait_until(lambda: host.run("kinfs", "local", f"{SHARED}/d").returncode == DONE, 30, "the host serves")
         write(self.on(host, "d/f"), "the only copy")
         self.assertTrue(os.path.exists(host.path("/etc/kinfs/node.key.disk.local")), "a stop may come at once")
         write(host.path(f"{DATA}/local/DAMAGED"), "a table cannot be read")

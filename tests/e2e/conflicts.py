@@ -27,7 +27,6 @@ class ConflictTest(LabTest):
         super().setUpClass()
         os.chmod(cls.lab.directory, 0o755)
         cls.for_users = shutil.copy(shutil.which(program("kinfs")), cls.lab.directory)
-        wait_until(lambda: all(cls.lab.status(h)["format"]["level"] >= 2 for h in cls.lab.each()), 30, "level 2")
 
     def sync(self):
         for host in (3, 1):

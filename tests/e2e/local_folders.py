@@ -25,7 +25,7 @@ class WithLocalFolders(LabTest):
         os.chmod(cls.lab.directory, 0o755)
         shutil.copy(shutil.which(e2e.program("kinfs")), cls.lab.directory)  # the build may lie in a private folder
         for host in cls.lab.each():
-            wait_until(lambda: e2e.kinfs("local", "--name", "x", cls.lab.at(host)).returncode == DONE, 30, "level 2")
+            wait_until(lambda: e2e.kinfs("local", "--name", "x", cls.lab.at(host)).returncode == DONE, 30, "it serves")
 
     def setUp(self):
         super().setUp()

@@ -18,7 +18,7 @@ class LocalStore(room.Shortly):
         self.one, self.two = self.hosts.all
         self.init(self.one, "--mount", SHARED)
         self.join(self.two, self.invite(self.one), "--mount", SHARED)
-        wait_until(lambda: self.two.run("kinfs", "local", f"{SHARED}/d").returncode == DONE, 30, "level 2")
+        wait_until(lambda: self.two.run("kinfs", "local", f"{SHARED}/d").returncode == DONE, 30, "the host serves")
 
     def sent_bytes(self):
         return json.loads(self.two.must("ip", "-j", "-s", "link", "show", "eth0"))[0]["stats64"]["tx"]["bytes"]

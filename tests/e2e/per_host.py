@@ -20,7 +20,6 @@ class Mounted(WithLocalFolders):
     def setUp(self):
         super().setUp()
         self.sh(1, "mkdir app; echo first >app/.env")
-        wait_until(lambda: self.lab.status(1)["format"]["level"] >= 4, 30, "level 4")
         self.assertIn("no secret", self.sh(1, "kinfs per-host --name .env ."))
         self.show("first", "first", "first")
 

@@ -7,8 +7,10 @@
 namespace kinfs::daemon {
 namespace {
 
-/// Has each field of a daemon whose problems have no kinds yet, in its order.
+/// Has each released field, in its order.
 constexpr const char* kReleasedStatus = R"({"safe":false,"attention":["b is down","a has a full disk"],
+"problems":[{"kind":"host_down","subject":"b","words":"b is down","way_out":"start it"},
+ {"kind":"disk_full","subject":"a","words":"a has a full disk","way_out":"free some space"}],
 "hosts":[{"name":"a","address":"tcp://a:1","public_key":"aa","state":"up","last_seen":"2025-01-31T12:00:00Z",
   "full":true,"roaming":true,"reached_by":[]},
  {"name":"b","address":"tcp://b:1","public_key":"bb","state":"down","last_seen":null,"full":false,"roaming":false,
@@ -48,7 +50,6 @@ constexpr const char* kReleasedStatus = R"({"safe":false,"attention":["b is down
 TEST(StatusJson, EachReleasedFieldIsReadAndWrittenAgain) {
   const auto released = Json::parse(kReleasedStatus);
   auto again = json_of(status_from(released).value());
-  again.erase("problems");
   for (const auto* added : {"evictions", "evicted_still_here", "files_in_use", "files_to_come", "files_stuck",
                             "unread_folders", "behind_ms"})
     again["own_copy"].erase(added);

@@ -119,7 +119,6 @@ class SavesByRename : public HistoryTest {
 };
 
 TEST_F(SavesByRename, CountTheirChangedBlocksAndInheritThoseOfDroppedVersions) {
-  ASSERT_TRUE(store_->apply({.meta = NodeMeta{.node = NodeId{1}, .cluster_id = Bytes(16, 'c')}}));
   ASSERT_TRUE(history_->set_limits({.days = 30, .room_mib = 40}));
   for (int i = 0; i <= 100; ++i) save();
   EXPECT_EQ(kept_after(kSecondNs).size(), 100U);
@@ -131,12 +130,6 @@ TEST_F(SavesByRename, CountTheirChangedBlocksAndInheritThoseOfDroppedVersions) {
   ASSERT_TRUE(kept.size() > 10 && kept.size() < 100) << kept.size();
   EXPECT_EQ(kept.back(), 101U);
   EXPECT_EQ(counted_leaves(), on_disk.size());
-}
-
-TEST_F(SavesByRename, CountWholeWhileFilesShareNoBlocks) {
-  for (int i = 0; i < 2; ++i) save();
-  EXPECT_EQ(kept_after(kSecondNs).size(), 1U);
-  EXPECT_EQ(counted_leaves(), 64U);
 }
 
 TEST_F(HistoryTest, AnRmdirThatAMenderEndsIsARemoval) {
