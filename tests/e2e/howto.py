@@ -1,6 +1,6 @@
 """Types the commands of kinfs-howto(7), as the page has them, on hosts in namespaces, and checks the outcome.
 
-The hosts have no systemd. A restart of the daemon stands in for `apt install`, which tests/packaging/deb.py covers.
+The hosts have no systemd. They leave out `apt install`, which tests/packaging/deb.py covers.
 """
 import os
 import re
@@ -63,9 +63,6 @@ class Reader(joining.Joining):
             host = getattr(self, name)
             print(f"{name}{prompt} {line}", flush=True)
             if line.startswith("apt install"):
-                self.stop(host)
-                host.must("sh", "-c", "kinfsd >>/var/log/kinfsd.log 2>&1 </dev/null & exit 0")
-                wait_until(host.is_whole, 30, host.log)
                 continue
             line = adapt(line).replace("CODE", self.code)
             as_root = ("env", "XDG_CACHE_HOME=/srv/cache", "sh", "-c", line)
