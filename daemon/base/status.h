@@ -1,7 +1,7 @@
 // The state of one host, as one value. Host::status() gathers it from the node and the services, and a command adds
 // what only it can see. Text, JSON, metrics and the page are views of it.
 //
-// The fields have the names and meanings that kinfs(1) gives for `status --json`. A new field needs one line in
+// The fields have the names and meanings that kinfs-json(7) gives for `status --json`. A new field needs one line in
 // status_json.cc.
 //
 // Threading: none.

@@ -119,7 +119,7 @@ int help(const CommandOutline& root, const std::vector<std::string>& path) {
   print_section("Options", help_rows_of(command->options));
   print_wrapped("\n" + command->footer);
   const auto more = command->commands.empty() ? "" : fmt::format("`kinfs help{} COMMAND` explains a command. ", words);
-  print_wrapped(more + "`man kinfs` has the details.");
+  print_wrapped(more + "`man kinfs` has the details; for keys, see `man kinfs-keys`.");
   return kExitDone;
 }
 
