@@ -6,32 +6,34 @@ add_library(kinfs_client INTERFACE)
 target_include_directories(kinfs_client INTERFACE ${client_ROOT})
 target_link_libraries(kinfs_client INTERFACE kinfs_storage)
 
-# The core: no I/O, no thread, no clock. It logs only a save that it refuses (core/save_checks.h).
+# The core: no I/O, no thread, no clock. It logs only a save that it refuses (core/effects/save_checks.h).
 add_library(kinfs_core STATIC
-            core/admission.cc core/core.cc core/deferred_messages.cc core/dot_reservation.cc core/dot_source.cc
-            core/node.cc core/request_client.cc core/routing.cc core/withholding.cc
-            core/rows/blocks.cc core/leases/change_feed.cc core/rows/claims.cc
-            core/rows/forward.cc core/rows/hints.cc core/rows/journal.cc core/rows/outbox.cc core/rows/put.cc
-            core/rows/carrier.cc core/rows/journal_sender.cc
-            core/rows/read.cc core/rows/relay.cc core/rows/replica.cc core/rows/replication.cc
-            core/heartbeat.cc core/members/layout.cc core/members/layout_history.cc
-            core/members/membership.cc core/members/peers.cc core/members/placement.cc core/transition.cc
-            core/members/volume_table.cc
-            core/upkeep/anti_entropy.cc core/upkeep/anti_entropy_walk.cc core/upkeep/horizon.cc
-            core/upkeep/partition_sums.cc core/upkeep/reaper.cc core/upkeep/reclaimer.cc core/upkeep/row_restorer.cc
-            core/upkeep/room.cc core/upkeep/scrub.cc core/upkeep/surrender.cc core/upkeep/tree_refs.cc
-            core/upkeep/contacts.cc core/upkeep/inventory.cc core/upkeep/shedding.cc
-            core/leases/lease_holder.cc core/leases/write_gate.cc
-            core/members/bans.cc core/block_sender.cc
+            core/core.cc core/node.cc core/routing.cc
+            core/layout/layout.cc core/layout/layout_history.cc
+            core/base/reconcile.cc
+            core/requests/request_client.cc
+            core/ring/peers.cc core/ring/placement.cc
+            core/disk/dot_source.cc
+            core/backlog/withholding.cc
+            core/guards/guard_rows.cc core/guards/unchecked_openings.cc
+            core/effects/commit_barrier.cc core/effects/dot_reservation.cc core/effects/save_checks.cc
+            core/network/block_sender.cc core/network/calls.cc
             core/locks/lease_table.cc core/locks/lock_coordinator.cc core/locks/lock_voter.cc core/locks/tally.cc
-            core/reconcile.cc core/save_checks.cc
-            core/commit_barrier.cc core/rows/commit.cc core/rows/value_patches.cc core/calls.cc)
-target_sources(kinfs_core PRIVATE core/upkeep/eviction_order.cc core/upkeep/copy_check.cc)
+            core/upkeep/anti_entropy.cc core/upkeep/anti_entropy_walk.cc core/upkeep/contacts.cc
+            core/upkeep/copy_check.cc core/upkeep/eviction_order.cc core/upkeep/horizon.cc core/upkeep/inventory.cc
+            core/upkeep/offline_eviction.cc core/upkeep/partition_sums.cc core/upkeep/reaper.cc core/upkeep/reclaimer.cc
+            core/upkeep/room.cc core/upkeep/row_restorer.cc core/upkeep/scrub.cc core/upkeep/shedding.cc
+            core/upkeep/superseded.cc core/upkeep/surrender.cc core/upkeep/tree_refs.cc
+            core/leases/change_feed.cc core/leases/lease_holder.cc core/leases/write_gate.cc
+            core/rows/blocks.cc core/rows/carrier.cc core/rows/claims.cc core/rows/commit.cc core/rows/forward.cc
+            core/rows/hints.cc core/rows/journal.cc core/rows/journal_sender.cc core/rows/left_entries.cc
+            core/rows/opening_check.cc core/rows/opening_queue.cc core/rows/outbox.cc core/rows/put.cc core/rows/read.cc
+            core/rows/relay.cc core/rows/replica.cc core/rows/replication.cc core/rows/spared_blocks.cc
+            core/rows/value_patches.cc
+            core/members/bans.cc core/members/heartbeat.cc core/members/membership.cc core/members/transition.cc
+            core/members/volume_table.cc
+            core/admission/admission.cc core/admission/deferred_messages.cc)
 target_include_directories(kinfs_core PUBLIC ${cluster_ROOT})
-target_sources(kinfs_core PRIVATE core/rows/opening_queue.cc core/rows/opening_check.cc core/unchecked_openings.cc
-                                  core/guard_rows.cc core/upkeep/superseded.cc core/rows/spared_blocks.cc
-                                  core/rows/left_entries.cc)
-target_sources(kinfs_core PRIVATE core/upkeep/offline_eviction.cc)
 target_link_libraries(kinfs_core PUBLIC kinfs_client PRIVATE fmt::fmt spdlog::spdlog)
 
 # Encodes messages. The simulator also sends its messages through this codec.

@@ -4,7 +4,7 @@
 
 #include <algorithm>
 
-#include "cluster/core/save_checks.h"
+#include "cluster/core/effects/save_checks.h"
 #include "storage/model/record_codec.h"
 
 namespace kinfs::cluster {

@@ -15,22 +15,22 @@
 #include <utility>
 #include <vector>
 
-#include "cluster/core/block_sender.h"
-#include "cluster/core/calls.h"
-#include "cluster/core/changed_files.h"
-#include "cluster/core/commit_barrier.h"
-#include "cluster/core/dot_source.h"
-#include "cluster/core/guard_rows.h"
-#include "cluster/core/hlc_clock.h"
-#include "cluster/core/members/ban_list.h"
-#include "cluster/core/members/peers.h"
-#include "cluster/core/members/placement.h"
+#include "cluster/core/backlog/withholding.h"
+#include "cluster/core/base/hlc_clock.h"
+#include "cluster/core/base/only.h"
+#include "cluster/core/base/rest.h"
+#include "cluster/core/disk/changed_files.h"
+#include "cluster/core/disk/dot_source.h"
+#include "cluster/core/effects/commit_barrier.h"
+#include "cluster/core/guards/guard_rows.h"
+#include "cluster/core/guards/unchecked_openings.h"
+#include "cluster/core/network/block_sender.h"
+#include "cluster/core/network/calls.h"
 #include "cluster/core/node.h"
-#include "cluster/core/only.h"
 #include "cluster/core/planted_bug.h"
-#include "cluster/core/rest.h"
-#include "cluster/core/unchecked_openings.h"
-#include "cluster/core/withholding.h"
+#include "cluster/core/ring/ban_list.h"
+#include "cluster/core/ring/peers.h"
+#include "cluster/core/ring/placement.h"
 
 namespace kinfs::cluster {
 

@@ -94,7 +94,7 @@ struct ChangeMemberRequest {
     kLeave = 1,   // the host hands over its data, then is no member any more
     kExcuse = 2,  // the host counts as lost, with all data that no other host has
     kShare = 3,   // the host gets the weight and the zone below
-    kRoam = 4,    // the host roams from now on (members/layout.h)
+    kRoam = 4,    // the host roams from now on (layout/layout.h)
     kStay = 5,    // the host is a near host from now on
     kBan = 6,     // the host was stolen: no member speaks with it any more (members/bans.h)
   };
@@ -514,7 +514,7 @@ struct Message {
   std::uint32_t ttl_ms = 0;  // how long the asker still waits; the receiver drops the message after that
   Hlc hlc;                   // the sender's clock
   Body body;
-  std::uint64_t ban_sum = 0;  // see members/ban_list.h
+  std::uint64_t ban_sum = 0;  // see ring/ban_list.h
   Bans bans = {};
   std::uint32_t format = kFormat;  // of the sender; if it is another one, the message has only its hosts and its ttl
   Bytes lane_word = {};  // from one transport to the other (net/lanes.h)

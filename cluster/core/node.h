@@ -19,9 +19,9 @@
 #include <variant>
 #include <vector>
 
-#include "cluster/core/members/layout_history.h"
+#include "cluster/core/base/upkeep_state.h"
+#include "cluster/core/layout/layout_history.h"
 #include "cluster/core/message.h"
-#include "cluster/core/upkeep_state.h"
 
 namespace kinfs::cluster {
 
@@ -292,7 +292,7 @@ class Node {
   std::string name_of(NodeId host) const;
   /// Whether only a request with `force` would excuse that host now.
   bool needs_force(NodeId host) const;
-  /// Whether that host roams (members/layout.h).
+  /// Whether that host roams (layout/layout.h).
   bool roams(NodeId host) const;
   /// Rows and blocks that were written here, and that the near hosts may lack: this host roams.
   std::uint64_t only_here() const;

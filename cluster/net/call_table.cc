@@ -2,7 +2,7 @@
 
 #include <algorithm>
 
-#include "cluster/core/request_client.h"
+#include "cluster/core/requests/request_client.h"
 #include "cluster/wire/codec.h"
 
 namespace kinfs::cluster {

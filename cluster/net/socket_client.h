@@ -27,7 +27,7 @@
 #include <optional>
 #include <string>
 
-#include "cluster/core/request_client.h"
+#include "cluster/core/requests/request_client.h"
 #include "cluster/net/pause_watch.h"
 
 namespace kinfs::cluster {

@@ -1,7 +1,8 @@
 // Holds back commands until the node knows how its peers are.
 //
-// A node at rest probes seldom (cluster/core/rest.h), so it may take a host for up that died a while ago. A command
-// wakes the node, and is served once each peer has answered or is suspected: after one round trip if all is well.
+// A node at rest probes seldom (cluster/core/base/rest.h), so it may take a host for up that died a while ago. A
+// command wakes the node, and is served once each peer has answered or is suspected: after one round trip if all is
+// well.
 //
 // Threading: the thread of the host.
 #pragma once

@@ -12,7 +12,7 @@
 // Threading: that of the store.
 #pragma once
 
-#include "cluster/core/members/layout.h"
+#include "cluster/core/layout/layout.h"
 #include "daemon/base/remains.h"
 
 namespace kinfs::daemon {

@@ -1,7 +1,7 @@
 // Passes messages on at a limited rate and in their order, as a thin line does.
 //
 // Probes wait behind blocks on purpose: their delay tells both hosts how much to send, and how patient to be
-// (cluster/core/members/line_lag.h). So holding back received messages slows their sender down too.
+// (cluster/core/ring/line_lag.h). So holding back received messages slows their sender down too.
 //
 // Threading: none.
 #pragma once

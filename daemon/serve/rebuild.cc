@@ -4,7 +4,7 @@
 
 #include <algorithm>
 
-#include "cluster/core/members/layout_history.h"
+#include "cluster/core/layout/layout_history.h"
 #include "cluster/net/zmq_transport.h"
 #include "daemon/serve/notify.h"
 #include "storage/base/whole_file.h"

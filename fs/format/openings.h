@@ -4,7 +4,7 @@
 // d/new`, or a file that changes before and after the chmod(2) of its folder. Instead, a change that lets further users
 // in lists an *opening*, and adds the event of that opening to the context of the directory's own row. A journal leaves
 // this event out while rows below the directory are unsent (cluster/core/rows/opening_queue.h), and a daemon hides it
-// from its mounts while it may lack such rows (cluster/core/unchecked_openings.h).
+// from its mounts while it may lack such rows (cluster/core/guards/unchecked_openings.h).
 //
 // An opening is *pending* in a row that has not seen its event. The change then takes rights away, and gives none.
 // Pure functions.

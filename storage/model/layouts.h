@@ -1,5 +1,5 @@
 // The layouts of a cluster, and how far each member has applied the latest: the form on disk and in messages. For
-// the meaning and the changes see cluster/core/members/layout_history.h.
+// the meaning and the changes see cluster/core/layout/layout_history.h.
 #pragma once
 
 #include <cstddef>
@@ -40,7 +40,7 @@ struct Role {
   std::uint32_t weight = 1;  // weight of its share; 0 counts as 1
   std::string zone;
   Said share_said;     // of the weight, the zone, and whether it roams
-  bool roams = false;  // has a copy of everything, and no share (cluster/core/members/layout.h)
+  bool roams = false;  // has a copy of everything, and no share (cluster/core/layout/layout.h)
   bool operator==(const Role&) const = default;
 };
 using Roles = std::map<NodeId, Role>;
@@ -52,7 +52,7 @@ struct LayoutId {
   auto operator<=>(const LayoutId&) const = default;
 };
 
-/// The rule that finds owners (cluster/core/members/layout.h). A layout keeps the rule that it was made with:
+/// The rule that finds owners (cluster/core/layout/layout.h). A layout keeps the rule that it was made with:
 /// another rule would look for stored data on the wrong hosts.
 enum class PlacementRule : std::uint32_t {
   kRing = 0,             // owners are the hosts that the ring names

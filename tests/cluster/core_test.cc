@@ -1,7 +1,7 @@
 // One node by itself, told what its peers and its disk say.
 #include <algorithm>
 
-#include "cluster/core/members/layout.h"
+#include "cluster/core/layout/layout.h"
 #include "cluster/core/rows/read.h"
 #include "core_fixture.h"
 #include "storage/model/record_codec.h"

@@ -1,5 +1,5 @@
 // Tests the numbers and clocks of one node: none is used twice, whatever happens to its disk.
-#include "cluster/core/dot_source.h"
+#include "cluster/core/disk/dot_source.h"
 
 #include "core_fixture.h"
 

@@ -1,5 +1,5 @@
 // Exclusive puts among four hosts. Each host keeps all rows, but only three own each row and vote on it.
-#include "cluster/core/members/layout.h"
+#include "cluster/core/layout/layout.h"
 #include "core_fixture.h"
 
 namespace kinfs::cluster {

@@ -5,7 +5,7 @@
 #include <random>
 #include <vector>
 
-#include "cluster/core/members/layout_history.h"
+#include "cluster/core/layout/layout_history.h"
 
 namespace kinfs::cluster {
 namespace {

@@ -9,7 +9,7 @@
 #include <string>
 #include <vector>
 
-#include "cluster/core/members/layout.h"
+#include "cluster/core/layout/layout.h"
 #include "storage/base/bytes.h"
 
 namespace kinfs::cluster {

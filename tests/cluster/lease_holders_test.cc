@@ -1,6 +1,6 @@
 // A host or a mount with a read lease reads its own copy, so each write must wait for it.
+#include "cluster/core/layout/layout.h"
 #include "cluster/core/leases/lease_rules.h"
-#include "cluster/core/members/layout.h"
 #include "core_fixture.h"
 
 namespace kinfs::cluster {

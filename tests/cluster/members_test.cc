@@ -1,7 +1,7 @@
 // One node by itself: of whom it is a member, and what it says of itself.
 #include <map>
 
-#include "cluster/core/members/layout.h"
+#include "cluster/core/layout/layout.h"
 #include "giving_fixture.h"
 
 namespace kinfs::cluster {

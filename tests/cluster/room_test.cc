@@ -1,5 +1,5 @@
 // Tests which files a roaming host evicts when its disk is nearly full. The simulator's disks have no size.
-#include "cluster/core/past_duty.h"
+#include "cluster/core/upkeep/past_duty.h"
 #include "core_fixture.h"
 #include "storage/model/record_codec.h"
 

@@ -1,5 +1,5 @@
 // Tests the windows for rows and for blocks on lines of a given speed.
-#include "cluster/core/window.h"
+#include "cluster/core/network/window.h"
 
 #include <gtest/gtest.h>
 

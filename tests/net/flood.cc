@@ -26,7 +26,7 @@
 #include <string>
 #include <vector>
 
-#include "cluster/core/hlc_clock.h"
+#include "cluster/core/base/hlc_clock.h"
 #include "cluster/net/event_loop.h"
 #include "cluster/net/frame_stream.h"
 #include "cluster/net/introduction.h"

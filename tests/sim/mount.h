@@ -9,7 +9,7 @@
 #include <utility>
 #include <vector>
 
-#include "cluster/core/request_client.h"
+#include "cluster/core/requests/request_client.h"
 #include "fs/files/filesystem.h"
 #include "fs/local/routing_client.h"
 #include "fs/rows/env.h"

@@ -14,7 +14,7 @@
 #include <stdexcept>
 #include <vector>
 
-#include "cluster/core/hlc_clock.h"
+#include "cluster/core/base/hlc_clock.h"
 #include "sim/costs.h"
 #include "sim/history.h"
 #include "sim/named_blocks.h"

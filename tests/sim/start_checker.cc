@@ -2,7 +2,7 @@
 
 #include <algorithm>
 
-#include "cluster/core/changed_files.h"
+#include "cluster/core/disk/changed_files.h"
 #include "daemon/host/checkpoint.h"
 #include "daemon/host/tree/row_index.h"
 #include "fs/format/keys.h"

@@ -9,7 +9,7 @@
 #include <memory>
 #include <set>
 
-#include "cluster/core/hlc_clock.h"
+#include "cluster/core/base/hlc_clock.h"
 #include "sim/enemy.h"
 #include "sim/recovery.h"
 #include "storage/model/block_patch.h"

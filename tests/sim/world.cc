@@ -5,7 +5,7 @@
 #include <algorithm>
 #include <set>
 
-#include "cluster/core/members/layout.h"
+#include "cluster/core/layout/layout.h"
 #include "cluster/wire/codec.h"
 #include "sim/process.h"
 

@@ -17,7 +17,7 @@
 #include <string>
 #include <vector>
 
-#include "cluster/core/members/layout.h"
+#include "cluster/core/layout/layout.h"
 #include "cluster/core/node.h"
 #include "cluster/core/planted_bug.h"
 #include "sim/cases.h"

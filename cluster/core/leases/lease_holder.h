@@ -10,7 +10,7 @@
 //     from outside the circle, and that member had confirmed it by then.
 //  3. Any other write was held back, by its coordinator or by that member.
 //
-// Where a few hosts own all rows of files (members/layout.h), these alone count as near hosts in the above, and a lease
+// Where a few hosts own all rows of files (layout/layout.h), these alone count as near hosts in the above, and a lease
 // covers no keys. Any near host may hold one.
 //
 // The comparison is one digest over all rows. If the digests keep differing, a pass of anti-entropy takes its place.

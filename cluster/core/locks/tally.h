@@ -12,7 +12,7 @@
 #include <map>
 #include <optional>
 
-#include "cluster/core/members/placement.h"
+#include "cluster/core/ring/placement.h"
 
 namespace kinfs::cluster {
 

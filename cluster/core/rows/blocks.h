@@ -10,8 +10,8 @@
 #include <unordered_map>
 #include <vector>
 
+#include "cluster/core/network/window.h"
 #include "cluster/core/rows/replication.h"
-#include "cluster/core/window.h"
 
 namespace kinfs::cluster {
 

@@ -23,7 +23,7 @@
 #include <vector>
 
 #include "cluster/core/core.h"
-#include "cluster/core/window.h"
+#include "cluster/core/network/window.h"
 
 namespace kinfs::cluster {
 

@@ -1,4 +1,4 @@
-// The journal of a roaming host (members/layout.h): the rows and blocks that the near hosts may lack, in the order in
+// The journal of a roaming host (layout/layout.h): the rows and blocks that the near hosts may lack, in the order in
 // which they were written here, or came from other roaming hosts (carrier.h).
 //
 // It is the list of hints for kJournal, so a row stands in it once, where it changed last. It goes to the near hosts

@@ -40,11 +40,11 @@
 #include <vector>
 
 #include "cluster/core/core.h"
+#include "cluster/core/network/window.h"
 #include "cluster/core/rows/hint_cursor.h"
 #include "cluster/core/rows/left_entries.h"
 #include "cluster/core/rows/opening_queue.h"
 #include "cluster/core/rows/save_watch.h"
-#include "cluster/core/window.h"
 
 namespace kinfs::cluster {
 

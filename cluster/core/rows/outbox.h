@@ -1,4 +1,4 @@
-// Tells hosts without a vote (members/layout.h) what was written: many rows in one message.
+// Tells hosts without a vote (layout/layout.h) what was written: many rows in one message.
 //
 // No write waits for it. What such a host does not take is kept for it as hints. Rows go at the next tick; those for a
 // roaming host may wait for the end of a save (save_watch.h). What is here when the process dies, that host gets by

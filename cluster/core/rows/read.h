@@ -26,9 +26,9 @@
 #include <variant>
 #include <vector>
 
+#include "cluster/core/base/reconcile.h"
 #include "cluster/core/core.h"
 #include "cluster/core/leases/lease_holder.h"
-#include "cluster/core/reconcile.h"
 #include "cluster/core/rows/forward.h"
 #include "cluster/core/upkeep/horizon.h"
 

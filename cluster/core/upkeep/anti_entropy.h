@@ -36,13 +36,13 @@
 #include <vector>
 
 #include "cluster/core/core.h"
+#include "cluster/core/network/window.h"
 #include "cluster/core/upkeep/horizon.h"
 #include "cluster/core/upkeep/pacer.h"
 #include "cluster/core/upkeep/partition_sums.h"
 #include "cluster/core/upkeep/shedding.h"
 #include "cluster/core/upkeep/superseded.h"
 #include "cluster/core/upkeep/surrender.h"
-#include "cluster/core/window.h"
 
 namespace kinfs::cluster {
 

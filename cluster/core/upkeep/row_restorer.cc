@@ -2,7 +2,7 @@
 
 #include <algorithm>
 
-#include "cluster/core/reconcile.h"
+#include "cluster/core/base/reconcile.h"
 
 namespace kinfs::cluster {
 namespace {

@@ -15,7 +15,7 @@
 #include <set>
 
 #include "cluster/core/core.h"
-#include "cluster/core/past_duty.h"
+#include "cluster/core/upkeep/past_duty.h"
 
 namespace kinfs::cluster {
 

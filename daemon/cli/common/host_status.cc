@@ -15,7 +15,7 @@
 #include <map>
 #include <sstream>
 
-#include "cluster/core/members/layout.h"
+#include "cluster/core/layout/layout.h"
 #include "daemon/base/config.h"
 #include "daemon/cli/common/conflict_search.h"
 #include "daemon/cli/common/fstab.h"

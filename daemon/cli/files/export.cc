@@ -6,7 +6,7 @@
 
 #include <cerrno>
 
-#include "cluster/core/members/layout.h"
+#include "cluster/core/layout/layout.h"
 #include "daemon/cli/files/file_copy.h"
 #include "daemon/cli/files/tree_export.h"
 #include "fs/format/keys.h"

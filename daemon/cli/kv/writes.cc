@@ -5,7 +5,7 @@
 #include <charconv>
 #include <chrono>
 #include <tuple>
-#include "cluster/core/hlc_clock.h"
+#include "cluster/core/base/hlc_clock.h"
 
 namespace kinfs::daemon {
 

@@ -11,7 +11,7 @@
 // Threading: the thread of the host.
 #pragma once
 
-#include "cluster/core/changed_files.h"
+#include "cluster/core/disk/changed_files.h"
 #include "daemon/host/checkpoint.h"
 #include "daemon/host/copies/census.h"
 #include "daemon/host/copies/file_paths.h"

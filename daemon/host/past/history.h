@@ -9,7 +9,7 @@
 #include <set>
 #include <unordered_map>
 
-#include "cluster/core/past_duty.h"
+#include "cluster/core/upkeep/past_duty.h"
 #include "daemon/host/past/departures.h"
 #include "daemon/host/past/lone_past.h"
 #include "daemon/host/past/mass_changes.h"

@@ -4,7 +4,7 @@
 
 #include <algorithm>
 
-#include "cluster/core/members/layout.h"
+#include "cluster/core/layout/layout.h"
 
 namespace kinfs::daemon {
 namespace {

@@ -5,8 +5,8 @@
 #include <algorithm>
 #include <map>
 
-#include "cluster/core/members/layout.h"
-#include "cluster/core/members/placement.h"
+#include "cluster/core/layout/layout.h"
+#include "cluster/core/ring/placement.h"
 #include "daemon/host/status/attention.h"
 #include "daemon/host/status/clocks.h"
 

@@ -12,7 +12,7 @@
 #include <set>
 #include <string>
 
-#include "cluster/core/request_client.h"
+#include "cluster/core/requests/request_client.h"
 #include "daemon/host/service.h"
 #include "daemon/host/tree/lost_names.h"
 #include "daemon/host/tree/row_index.h"

@@ -1,4 +1,4 @@
-// Tells the node which rows are guards, and which ones wait after a theft (cluster/core/withholding.h).
+// Tells the node which rows are guards, and which ones wait after a theft (cluster/core/backlog/withholding.h).
 //
 // A folder is *public* if this host knows that each user can read it and all folders above. The rights, the place and
 // the names of any other folder are guards.
@@ -10,7 +10,7 @@
 #include <set>
 #include <vector>
 
-#include "cluster/core/withholding.h"
+#include "cluster/core/backlog/withholding.h"
 #include "daemon/host/service.h"
 #include "daemon/host/tree/row_index.h"
 

@@ -4,7 +4,7 @@
 
 #include <algorithm>
 
-#include "cluster/core/hlc_clock.h"
+#include "cluster/core/base/hlc_clock.h"
 #include "daemon/base/values.h"
 
 namespace kinfs::daemon {

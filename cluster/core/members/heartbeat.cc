@@ -1,0 +1,131 @@
+#include "cluster/core/members/heartbeat.h"
+
+#include <algorithm>
+#include <utility>
+
+namespace kinfs::cluster {
+namespace {
+
+/// Whether `laptop` hears from each near host in reach without this node: directly, or through a host with room.
+bool has_other_ways(const Core& core, NodeId laptop) {
+  const auto& layout = core.placement.head();
+  const auto direct = core.peers.reached_by(laptop);
+  const auto passes_on = [&](NodeId node) {
+    return contains(direct, node) && !layout.roams(node) && !core.is_full(node);
+  };
+  return std::ranges::all_of(core.peers.reached(), [&](NodeId node) {
+    return layout.roams(node) || contains(direct, node) || std::ranges::any_of(core.peers.reached_by(node), passes_on);
+  });
+}
+
+}  // namespace
+
+void Heartbeat::tick() {
+  const bool rests = !core_.rest.watches(core_.now.mono_ms);
+  for (const auto& probe : core_.due_probes(this)) {
+    const auto id = core_.new_id();
+    Body body = Ping{std::nullopt, rests};
+    if (probe.gossip) body = gossip(false);
+    if (probe.introduces) {
+      body = Ping{peers_.own(), rests};
+      peers_.introduced(probe.to, id);
+    }
+    const bool is_ping = std::holds_alternative<Ping>(body);
+    if (is_ping) peers_.pinged(probe.to, id, core_.now);
+    if (!core_.is_far(probe.to)) {
+      peers_.forget_lag(probe.to);
+    } else if (is_ping) {
+      peers_.measure(probe.to, id, core_.now);
+      if (core_.awaits_copy()) peers_.loaded(probe.to, core_.now);
+    }
+    const auto ttl_ms = core_.config.suspect_after_ms;
+    // A host that is away is dialled for as long as a message waits for it.
+    const auto ping_ms = !core_.rest.works(core_.now.mono_ms) && !peers_.healthy(probe.to)
+                             ? ttl_ms
+                             : core_.probe_ttl_ms(probe.to, ttl_ms);
+    core_.send(id, probe.to, id, is_ping ? ping_ms : std::max(ttl_ms, core_.patience_ms(probe.to)), std::move(body));
+  }
+}
+
+bool Heartbeat::note_format(const Message& message) {
+  peers_.has_format(message.from, message.format);
+  return message.format == kFormat;
+}
+
+void Heartbeat::note_sender(const Message& message) {
+  peers_.heard(message.from, core_.now);
+  core_.observe_clock(message.hlc);
+  horizon_.clock_of(message.from, message.hlc);
+  contacts_.heard(message.from, message.hlc);
+  if (is_answer(message.body) && peers_.answered(message.from, core_.now)) {
+    anti_entropy_.came_back(message.from);
+    core_.rest.work_long(core_.now.mono_ms);
+  }
+  core_.note_traffic(message.from, message.body);
+}
+
+void Heartbeat::heard(const Message& message, Pong pong) {
+  // That host may have compared already, and has missed the blocks that were put until this pong.
+  if (peers_.is_full(message.from) && !pong.full) anti_entropy_.came_back(message.from);
+  peers_.ponged(message.from, message.id, std::move(pong), core_.now);
+}
+
+void Heartbeat::heard(const Message& message, const Ping& ping) {
+  if (!ping.rests) core_.rest.help(core_.now.mono_ms);
+  if (ping.from && ping.from->node == message.from) {
+    peers_.started(message.from);
+    core_.guards.forget(message.from);
+    membership_.heard(message.from, Gossip{{*ping.from}, true});
+  }
+  core_.send(core_.new_id(), message.from, message.id,
+             core_.probe_ttl_ms(message.from, core_.config.request_timeout_ms), pong(message.from));
+}
+
+void Heartbeat::heard(const Message& message, const Gossip& gossip) {
+  horizon_.heard(message.from, gossip, message.hlc);
+  membership_.heard(message.from, gossip);
+  horizon_.give_dates();  // with the members that this gossip has named
+  volumes_.heard(gossip.volumes);
+  const auto& dates = core_.dots.dates();
+  auto& again_ms = dates_again_ms_[message.from];
+  const bool sends_dates = gossip.is_whole() && gossip.dates_sum != dates.sum() && core_.now.mono_ms >= again_ms;
+  if (gossip.reply && !sends_dates) return;
+  auto reply = this->gossip(true);
+  if (sends_dates) {
+    constexpr std::int64_t kRangeMs = 10;  // so that copies of a large table do not queue up on a thin line
+    again_ms = core_.now.mono_ms + kRangeMs * std::ssize(dates.ranges());
+    reply.dates = dates;
+  }
+  const auto id = gossip.reply ? core_.new_id() : message.id;
+  core_.send(core_.new_id(), message.from, id, core_.patience_ms(message.from), std::move(reply));
+}
+
+Pong Heartbeat::pong(NodeId to) const {
+  Pong out{core_.store.usage().full || core_.is_full(core_.config.self), peers_.reached()};
+  // A roaming host may not reach the hosts from which something is still to come here. A full disk may never take
+  // that, so the host waits for it only if it has no other way.
+  const bool passes_on = core_.placement.head().roams(to) && !core_.roams();
+  out.owes_you = passes_on && !(out.full && has_other_ways(core_, to)) ? peers_.owed() : 0;
+  for (const auto target : core_.store.hint_targets()) {
+    if (target == kWithheld || target == kSpared) continue;
+    // A journal that moves is no reason to worry, nor is a roaming host that is away.
+    const bool counts = target == kJournal ? core_.journal_waits() : !core_.placement.head().roams(target);
+    if (counts) out.owes += core_.store.hint_count(target);
+    if (target == to || core_.way_to(target) == to) out.owes_you += core_.store.hint_count(target);
+  }
+  out.is_short_of_room = core_.is_short_of_room();
+  out.needs_stamp = refs_.needs_stamp();
+  out.given_percent = static_cast<std::uint32_t>(100 * anti_entropy_.given());
+  out.lacks = core_.dots.lacks_any() || core_.lacks_blocks();
+  out.grants_leases = core_.config.leases;
+  out.wall_ms = core_.now.wall_ms;
+  return out;
+}
+
+Gossip Heartbeat::gossip(bool reply) const {
+  auto out = membership_.gossip(reply);
+  out.volumes = volumes_.on_disk();
+  return out;
+}
+
+}  // namespace kinfs::cluster
