@@ -8,16 +8,17 @@ target_link_libraries(kinfs_client INTERFACE kinfs_storage)
 
 # The core: no I/O, no thread, no clock. It logs only a save that it refuses (core/effects/save_checks.h).
 add_library(kinfs_core STATIC
-            core/core.cc core/node.cc core/routing.cc
+            core/node.cc core/routing.cc
             core/layout/layout.cc core/layout/layout_history.cc
             core/base/reconcile.cc
             core/requests/request_client.cc
-            core/ring/peers.cc core/ring/placement.cc
-            core/disk/dot_source.cc
+            core/ring/peers.cc core/ring/placement.cc core/ring/ring.cc
+            core/disk/change_log.cc core/disk/dot_source.cc core/disk/own_disk.cc
             core/backlog/withholding.cc
             core/guards/guard_rows.cc core/guards/unchecked_openings.cc
-            core/effects/commit_barrier.cc core/effects/dot_reservation.cc core/effects/save_checks.cc
-            core/network/block_sender.cc core/network/calls.cc
+            core/effects/commit_barrier.cc core/effects/dot_reservation.cc core/effects/effects.cc
+            core/effects/save_checks.cc
+            core/network/block_sender.cc core/network/calls.cc core/network/sender.cc
             core/locks/lease_table.cc core/locks/lock_coordinator.cc core/locks/lock_voter.cc core/locks/tally.cc
             core/upkeep/anti_entropy.cc core/upkeep/anti_entropy_walk.cc core/upkeep/contacts.cc
             core/upkeep/copy_check.cc core/upkeep/eviction_order.cc core/upkeep/horizon.cc core/upkeep/inventory.cc

@@ -103,8 +103,11 @@ PARTS = {
     "cluster/wire": {"cluster/wire", "cluster/core"},
 }
 
-# The folders of cluster/core, lowest first. None may use a later one, not even through a header of cluster/core itself.
-CORE_FOLDERS = ("members", "locks", "upkeep", "leases", "rows")
+# The folders and the loose files of cluster/core, lowest first. None may include a later one.
+CORE_ORDER = ("message", "planted_bug", "layout", "base", "requests",
+              "ring", "disk", "backlog", "guards", "effects", "network",
+              "locks", "upkeep", "leases", "rows", "members", "admission",
+              "core", "node_parts", "routing", "node")
 
 # Spelled in halves, so that this file does not hold them.
 FORBIDDEN = ["TO" + "DO", "FIX" + "ME", "XX" + "X:"]
@@ -275,26 +278,18 @@ def check_parts(tree):
 
 
 def check_core(tree: Tree) -> None:
-    def rank(path: str) -> int:
-        folder = path.split("/")[2]
-        return CORE_FOLDERS.index(folder) if folder in CORE_FOLDERS else -1
-
-    def highest(header: str, seen: set[str]) -> int:
-        if not header.startswith("cluster/core/") or header in seen:
-            return -1
-        if rank(header) >= 0:
-            return rank(header)
-        seen.add(header)
-        return max((highest(h, seen) for _, h in includes(tree.text.get(header, ""))), default=-1)
+    def place(path: str) -> str:
+        return os.path.splitext(path.split("/")[2])[0] if path.startswith("cluster/core/") else ""
 
     for path, text in tree.text.items():
-        if not re.match(r"cluster/core/\w+/", path):
+        if not (own := place(path)):
             continue
-        if rank(path) < 0:
-            tree.report(path, 0, "part", "its folder has no place in CORE_FOLDERS of tests/tidy.py: give it one")
+        if own not in CORE_ORDER:
+            tree.report(path, 0, "part", f"{own} has no place in CORE_ORDER of tests/tidy.py: give it one")
+            continue
         for number, header in includes(text):
-            if (used := highest(header, set())) > rank(path):
-                tree.report(path, number, "part", f"{os.path.dirname(path)} may not use {CORE_FOLDERS[used]}")
+            if place(header) in CORE_ORDER[CORE_ORDER.index(own) + 1:]:
+                tree.report(path, number, "part", f"{own} may not use {place(header)}, which comes later")
 
 
 def check_dead(tree):
@@ -472,10 +467,10 @@ CLEAN = {
                     "struct S {\n  void detach();\n};\nint f() { return 1'000; }\n",
     "fs/CMakeLists.txt": "add_library(f format/k.cc)\n",
     "fs/format/k.cc": "int k;\n",
-    "cluster/CMakeLists.txt": "add_library(c core/all.cc core/upkeep/u.cc core/other/u.cc)\n",
-    "cluster/core/all.cc": '#include "cluster/core/all.h"\n',
-    "cluster/core/all.h": '#include "cluster/core/rows/put.h"\n',
-    "cluster/core/upkeep/u.cc": '#include "cluster/core/members/peers.h"\n',
+    "cluster/CMakeLists.txt": "add_library(c core/node.cc core/loose.cc core/upkeep/u.cc core/other/u.cc)\n",
+    "cluster/core/node.cc": '#include "cluster/core/message.h"\n#include "cluster/core/rows/put.h"\n',
+    "cluster/core/message.h": "struct M;\n",
+    "cluster/core/upkeep/u.cc": '#include "cluster/core/ring/peers.h"\n',
     "tests/e2e/CMakeLists.txt": "add_test(NAME t COMMAND t.py)\n",
     "tests/e2e/t.py": "def untar():\n    return 1\n",
     "man/kinfs.7": f".Dd today\n.Fn f\n.Pa storage/a.cc\n.Pa {INSTALLED}man/internals/a.md\n",
@@ -519,7 +514,9 @@ PLANTS = [  # rule, path, text added (or a function of the old text)
     ("part", "fs/format/k.cc", '#include "fs/files/lookup.h"\n'),
     ("part", "fs/format/k.cc", '#include "cluster/core/node.h"\n'),
     ("part", "cluster/core/upkeep/u.cc", '#include "cluster/core/rows/put.h"\n'),
-    ("part", "cluster/core/upkeep/u.cc", '#include "cluster/core/all.h"\n'),
+    ("part", "cluster/core/upkeep/u.cc", '#include "cluster/core/core.h"\n'),
+    ("part", "cluster/core/message.h", '#include "cluster/core/ring/peers.h"\n'),
+    ("part", "cluster/core/loose.cc", "int u;\n"),
     ("part", "cluster/core/other/u.cc", "int u;\n"),
     ("dead-file", "storage/b.cc", "int v;\n"),
     ("dead-file", "storage/b.h", "int v;\n"),

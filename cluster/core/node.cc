@@ -44,54 +44,54 @@ bool is_routine(const Request& request) {
 /// A change of members may wait for a host for weeks. The return of that host wakes the node.
 bool members_can_change(const NodeParts& node) {
   if (!node.membership.known()) return true;
-  const auto& hosts = node.core.placement.hosts();
-  const auto& history = node.core.placement.history();
-  const auto is_ready = [&](NodeId host) { return node.core.peers.healthy(host) || history.can_go_without(host); };
+  const auto& hosts = node.ring.placement.hosts();
+  const auto& history = node.ring.placement.history();
+  const auto is_ready = [&](NodeId host) { return node.ring.peers.healthy(host) || history.can_go_without(host); };
   return history.changing() && std::ranges::all_of(hosts, is_ready);
 }
 
-void refuse_layout(Core& core, const Message& message) {
-  core.count(&Counters::refused);
-  core.send(
-      core.new_id(), message.from, message.id, core.config.request_timeout_ms,
+void refuse_layout(Core& node, const Message& message) {
+  node.run.count(&Counters::refused);
+  node.net.send(
+      node.run.new_id(), message.from, message.id, node.run.config.request_timeout_ms,
       Refusal{Error{Errc::kRefused, "the two hosts do not agree on the members of the cluster; see 'kinfs status'"}});
 }
 
 }  // namespace
 
 Result<void> Node::start(Time now) {
-  auto& core = parts_->core;
-  auto& membership = parts_->membership;
-  core.begin_round(this, now);
-  auto stored = core.store.meta();
+  auto& node = *parts_;
+  auto& membership = node.membership;
+  node.begin_round(now);
+  auto stored = node.disk.store.meta();
   if (!stored) return pass(std::move(stored));
   if (*stored) {
-    if (auto checked = check_owner(**stored, core.config, membership); !checked) return checked;
+    if (auto checked = check_owner(**stored, node.run.config, membership); !checked) return checked;
   }
-  auto meta = core.start(this, *stored, parts_->has_resumed);
+  auto meta = node.start(*stored, node.has_resumed);
   membership.start(meta);
-  parts_->bans.start(meta);
-  parts_->volumes.start(meta);
-  parts_->heartbeat.start();
-  parts_->contacts.start(meta, /*is_new=*/!*stored);
-  core.rest.start(core.now.mono_ms);
-  if (auto started = parts_->hints.start(); !started) return started;
-  parts_->lock_voter.start(/*is_new=*/!*stored);
-  parts_->leases.start();
-  parts_->gate.start();
-  if (auto started = parts_->journal.start(); !started) return started;
-  parts_->sums.start();
-  parts_->anti_entropy.start();
-  parts_->horizon.start();
-  parts_->scrub.start();
-  const auto origin = core.new_id();
-  core.save(origin, {.meta = meta});
-  core.on_save_failure(origin, [this](const Error&) {
-    parts_->core.dots.not_reserved();
+  node.bans.start(meta);
+  node.volumes.start(meta);
+  node.heartbeat.start();
+  node.contacts.start(meta, /*is_new=*/!*stored);
+  node.run.rest.start(node.run.now.mono_ms);
+  if (auto started = node.hints.start(); !started) return started;
+  node.lock_voter.start(/*is_new=*/!*stored);
+  node.leases.start();
+  node.gate.start();
+  if (auto started = node.journal.start(); !started) return started;
+  node.sums.start();
+  node.anti_entropy.start();
+  node.horizon.start();
+  node.scrub.start();
+  const auto origin = node.run.new_id();
+  node.effects.save(origin, {.meta = meta});
+  node.effects.on_save_failure(origin, [this](const Error&) {
+    parts_->disk.dots.not_reserved();
     parts_->membership.not_saved();
   });
-  core.after_sync(origin, [this, meta] {
-    parts_->core.dots.reserved(meta);
+  node.effects.after_sync(origin, [this, meta] {
+    parts_->disk.dots.reserved(meta);
     parts_->membership.started();
   });
   return {};
@@ -113,158 +113,162 @@ UpkeepState Node::upkeep_state() {
 }
 
 void Node::receive(Message message, Time now) {
-  auto& core = parts_->core;
-  core.begin_round(this, now);
-  if (message.to != core.config.self || !core.peers.is_member(message.from)) return;
-  if (core.bans.has(message.from) && !core.bug(PlantedBug::kHearBanned)) return;
-  if (!parts_->heartbeat.note_format(message)) return;
-  core.count(&Counters::messages_in);
-  parts_->bans.heard(message);
-  parts_->heartbeat.note_sender(message);
-  if (message.lacks_rows && !core.bug(PlantedBug::kAgreeAcrossDisks)) parts_->reaper.note_loss();
-  const auto serving = parts_->admission.serving(message);
-  if (serving == Membership::Serving::kServe) return route(*parts_, message);
-  parts_->membership.behind(message.from);
-  if (serving == Membership::Serving::kRefuse || !parts_->deferred.has_room()) return refuse_layout(core, message);
-  parts_->deferred.add(std::move(message));
+  auto& node = *parts_;
+  node.begin_round(now);
+  if (message.to != node.run.config.self || !node.ring.peers.is_member(message.from)) return;
+  if (node.ring.bans.has(message.from) && !node.run.bug(PlantedBug::kHearBanned)) return;
+  if (!node.heartbeat.note_format(message)) return;
+  node.run.count(&Counters::messages_in);
+  node.bans.heard(message);
+  node.heartbeat.note_sender(message);
+  if (message.lacks_rows && !node.run.bug(PlantedBug::kAgreeAcrossDisks)) node.reaper.note_loss();
+  const auto serving = node.admission.serving(message);
+  if (serving == Membership::Serving::kServe) return route(node, message);
+  node.membership.behind(message.from);
+  if (serving == Membership::Serving::kRefuse || !node.deferred.has_room()) return refuse_layout(node, message);
+  node.deferred.add(std::move(message));
 }
 
 void Node::request(std::uint64_t client, Request request, std::uint32_t ttl_ms, Time now) {
-  auto& core = parts_->core;
-  core.begin_round(this, now);
-  if (!is_routine(request)) core.rest.work(core.now.mono_ms);
-  const Asker asker{true, client, {}, 0, core.now.mono_ms + ttl_ms};
-  if (auto error = parts_->admission.refusal(request)) return core.answer(core.new_id(), asker, std::move(*error));
-  route(*parts_, asker, std::move(request));
+  auto& node = *parts_;
+  node.begin_round(now);
+  if (!is_routine(request)) node.run.rest.work(node.run.now.mono_ms);
+  const Asker asker{true, client, {}, 0, node.run.now.mono_ms + ttl_ms};
+  if (auto error = node.admission.refusal(request)) return node.net.answer(node.run.new_id(), asker, std::move(*error));
+  route(node, asker, std::move(request));
 }
 
 void Node::synced(std::uint64_t token, Time now) {
-  parts_->core.begin_round(this, now);
-  parts_->core.synced(token);
+  parts_->begin_round(now);
+  parts_->effects.synced(token);
 }
 
 bool Node::awaits_sync(std::uint64_t token, Time now) {
-  parts_->core.set_time(this, now);
-  return parts_->core.awaits_sync(token);
+  parts_->set_time(now);
+  return parts_->effects.awaits_sync(token);
 }
 
 void Node::save_failed(std::uint64_t origin, const Error& error, Time now) {
-  parts_->core.set_time(this, now);
+  parts_->set_time(now);
   parts_->gate.save_failed(origin);
   parts_->leases.save_failed();
-  parts_->core.save_failed(origin, error);
+  parts_->effects.save_failed(origin, error);
 }
 
 void Node::tick(Time now) {
-  auto& core = parts_->core;
-  core.begin_round(this, now);
-  core.rest.begin_tick(core.now.mono_ms);
-  const bool can_change = members_can_change(*parts_);
-  if (!idle() || can_change) core.rest.work(core.now.mono_ms);
-  if (can_change || (core.awaits_copy() && core.rest.works(core.now.mono_ms))) core.rest.watch(core.now.mono_ms);
-  core.next_clock();
+  auto& node = *parts_;
+  node.begin_round(now);
+  auto& rest = node.run.rest;
+  const auto now_ms = node.run.now.mono_ms;
+  rest.begin_tick(now_ms);
+  const bool can_change = members_can_change(node);
+  if (!idle() || can_change) rest.work(now_ms);
+  if (can_change || (node.disk.awaits_copy() && rest.works(now_ms))) rest.watch(now_ms);
+  node.run.next_clock();
   // These come first: they read the store, which lacks what this tick saves until its effects are carried out.
-  parts_->leases.tick();
-  parts_->sums.tick();
-  parts_->anti_entropy.tick();
-  parts_->reaper.tick();
-  parts_->tree_refs.tick();
-  parts_->inventory.tick();
-  parts_->reclaimer.tick();
-  parts_->room.tick();
-  parts_->offline_eviction.tick();
-  parts_->scrub.tick();
-  parts_->opening_check.tick();
-  parts_->heartbeat.tick();
-  parts_->contacts.tick();
-  parts_->gate.tick();
-  parts_->reads.tick();
-  core.calls.tick();
-  parts_->puts.tick();
-  parts_->blocks.tick();
-  parts_->lock_voter.tick();
-  parts_->locks.tick();
-  parts_->hints.tick();
-  parts_->journal.tick();
-  parts_->outbox.tick();
-  parts_->deferred.look_again();
-  parts_->membership.tick();
-  parts_->bans.tick();
-  parts_->volumes.tick();
-  parts_->transition.tick();
-  parts_->horizon.tick();
-  parts_->reservation.tick();
-  parts_->background_sync.tick();
+  node.leases.tick();
+  node.sums.tick();
+  node.anti_entropy.tick();
+  node.reaper.tick();
+  node.tree_refs.tick();
+  node.inventory.tick();
+  node.reclaimer.tick();
+  node.room.tick();
+  node.offline_eviction.tick();
+  node.scrub.tick();
+  node.opening_check.tick();
+  node.heartbeat.tick();
+  node.contacts.tick();
+  node.gate.tick();
+  node.reads.tick();
+  node.net.calls.tick();
+  node.puts.tick();
+  node.blocks.tick();
+  node.lock_voter.tick();
+  node.locks.tick();
+  node.hints.tick();
+  node.journal.tick();
+  node.outbox.tick();
+  node.deferred.look_again();
+  node.membership.tick();
+  node.bans.tick();
+  node.volumes.tick();
+  node.transition.tick();
+  node.horizon.tick();
+  node.reservation.tick();
+  node.background_sync.tick();
+  if (!node.disk.dots.lacks_blocks() || !node.membership.is_alone()) return;
   // No other host has what is missing here.
-  if (core.dots.lacks_any() && parts_->membership.is_alone()) core.has_what_they_have({});
-  if (core.dots.lacks_blocks() && parts_->membership.is_alone()) core.has_their_blocks({});
+  node.effects.save_record(node.disk.has_what_they_have({}));
+  node.effects.save_record(node.disk.has_their_blocks({}));
 }
 
 void Node::wake(Time now) {
-  parts_->core.set_time(this, now);
-  parts_->core.rest.work(parts_->core.now.mono_ms);
-  parts_->core.rest.watch(parts_->core.now.mono_ms);
+  parts_->set_time(now);
+  parts_->run.rest.work(parts_->run.now.mono_ms);
+  parts_->run.rest.watch(parts_->run.now.mono_ms);
 }
 
 std::vector<Effect> Node::take_effects() {
-  auto& core = parts_->core;
+  auto& node = *parts_;
   const auto take = [&] {
-    while (const auto refused = core.take_refusal()) save_failed(refused.key(), refused.mapped(), core.now);
-    return core.take_effects();
+    while (const auto refused = node.effects.take_refusal()) save_failed(refused.key(), refused.mapped(), node.run.now);
+    return node.effects.take();
   };
   auto effects = take();
   while (effects.empty()) {
-    if (core.guards.has_message()) {
-      core.begin_round(this, core.now);
-      auto guarded = core.guards.release();
-      serve(*parts_, guarded);
+    if (node.guards.has_message()) {
+      node.begin_round(node.run.now);
+      auto guarded = node.guards.release();
+      serve(node, guarded);
       effects = take();
       continue;
     }
-    auto message = parts_->deferred.take();
+    auto message = node.deferred.take();
     if (!message) break;
     // Each gets a round of its own: what one message saves must not fail with what another saves.
-    core.begin_round(this, core.now);
-    if (parts_->admission.serving(*message) == Membership::Serving::kServe) {
-      route(*parts_, *message);
+    node.begin_round(node.run.now);
+    if (node.admission.serving(*message) == Membership::Serving::kServe) {
+      route(node, *message);
     } else {
-      refuse_layout(core, *message);
+      refuse_layout(node, *message);
     }
     effects = take();
   }
   while (effects.empty()) {
-    auto next = parts_->claims.next();
-    if (!next) next = parts_->gate.next();
+    auto next = node.claims.next();
+    if (!next) next = node.gate.next();
     if (!next) break;
-    core.begin_round(this, core.now);
+    node.begin_round(node.run.now);
     next();
     effects = take();
   }
   if (!effects.empty()) return effects;
-  parts_->feed.go_on();
+  node.feed.go_on();
   return take();
 }
 
 // --- What others may ask of a node ---
 
 std::vector<PeerView> Node::peers() const {
-  auto view = parts_->core.peers.view();
-  for (auto& peer : view) peer.hints = parts_->core.store.hint_count(peer.member.node);
+  auto view = parts_->ring.peers.view();
+  for (auto& peer : view) peer.hints = parts_->disk.store.hint_count(peer.member.node);
   return view;
 }
 
 std::vector<NodeId> Node::owners(std::uint16_t partition) const {
-  const auto list = parts_->core.placement.head().owners(partition);
+  const auto list = parts_->ring.placement.head().owners(partition);
   return {list.begin(), list.end()};
 }
 
 bool Node::has_rows(std::uint16_t partition) const {
-  const auto& core = parts_->core;
-  return knows_members() && core.placement.reading().keeps(self(), ItemKind::kRow, partition) && !core.lacks(partition);
+  const auto& node = *parts_;
+  return knows_members() && node.ring.placement.reading().keeps(self(), ItemKind::kRow, partition) &&
+         !node.disk.lacks(partition);
 }
 
 bool Node::keeps_all_files() const {
-  return std::ranges::all_of(parts_->core.placement.active(), [this](const auto& entry) {
+  return std::ranges::all_of(parts_->ring.placement.active(), [this](const auto& entry) {
     const auto& layout = *entry.second;
     return layout.roams(self()) ||
            (layout.has_files_everywhere() && layout.keeps(self(), ItemKind::kRow, file_shard(0)));
@@ -272,24 +276,24 @@ bool Node::keeps_all_files() const {
 }
 
 Hlc Node::reaped_until(const RowKey& key, NodeId writer) const {
-  const auto& core = parts_->core;
-  const auto& placement = core.placement;
+  const auto& node = *parts_;
+  const auto& placement = node.ring.placement;
   const auto shard = shard_of(key.volume, key.partition_key);
   // A complete owner has all that a former host wrote in time. Its late write may continue a row of any partition.
-  const bool is_late = !placement.hosts().contains(writer) && placement.owns(self(), shard) && !core.lacks(shard) &&
-                       !placement.history().changing();
-  return is_late ? Hlc{UINT64_MAX} : core.floor(shard);
+  const bool is_late = !placement.hosts().contains(writer) && placement.owns(self(), shard) &&
+                       !node.disk.lacks(shard) && !placement.history().changing();
+  return is_late ? Hlc{UINT64_MAX} : node.disk.floor(shard);
 }
 
 Volumes Node::volumes() const { return with_first_volumes(parts_->volumes.on_disk()); }
 
 Quorum Node::quorum() const {
-  const auto& placement = parts_->core.placement;
+  const auto& placement = parts_->ring.placement;
   return {placement.head().replicas(), placement.read_quorum(), placement.write_quorum()};
 }
 
 std::size_t Node::incomplete() const {
-  const auto& dots = parts_->core.dots;
+  const auto& dots = parts_->disk.dots;
   std::size_t count = 0;
   for (std::uint16_t p = 0; dots.lacks_any() && p < kPartitions; ++p) count += dots.lacks(p);
   return count;
@@ -303,7 +307,7 @@ std::set<std::pair<Bytes, std::uint64_t>> Node::lost_parts() const {
 }
 
 std::string Node::name_of(NodeId host) const {
-  for (const auto& member : parts_->core.peers.members()) {
+  for (const auto& member : parts_->ring.peers.members()) {
     if (member.node == host) return member.name;
   }
   return fmt::format("{:016x}", static_cast<std::uint64_t>(host));
@@ -316,7 +320,7 @@ void Node::past_released(const std::set<Bytes>& file_ids, bool is_urgent) {
 }
 
 void Node::set_past_duty(PastDuty duty, const std::set<Bytes>& lent_files) {
-  for (const auto& file_id : lent_files) parts_->core.note_changed_file(file_id);
+  for (const auto& file_id : lent_files) parts_->disk.changes.note_changed_file(file_id);
   const bool has_news = !lent_files.empty() || (duty.kept_from && !parts_->shedding.duty().kept_from);
   if (has_news && duty.is_tight) parts_->reclaimer.hurry();
   parts_->offline_eviction.ask(duty.offline_bytes);
@@ -329,7 +333,7 @@ void Node::miss_blocks(const Bytes& file_id, std::uint64_t size) {
 }
 
 Message Node::message_to(NodeId to, std::uint64_t id, std::uint32_t ttl_ms, Body body) const {
-  return parts_->core.stamped({self(), to, id, layout(), ttl_ms, hlc(), std::move(body)});
+  return parts_->net.stamped({self(), to, id, layout(), ttl_ms, hlc(), std::move(body)});
 }
 
 CatchUp Node::catch_up(std::int64_t since_ms) {
@@ -340,7 +344,7 @@ CatchUp Node::catch_up(std::int64_t since_ms) {
   return out;
 }
 
-bool Node::lacks_blocks() const { return parts_->core.lacks_blocks(); }
+bool Node::lacks_blocks() const { return parts_->disk.lacks_blocks(); }
 std::optional<std::vector<BlockKey>> Node::missed_blocks() const { return parts_->anti_entropy.missed_blocks(); }
 
 bool Node::idle() const {
@@ -348,35 +352,35 @@ bool Node::idle() const {
          parts_->outbox.idle() && parts_->gate.idle();
 }
 
-std::int64_t Node::next_tick_ms() const { return parts_->core.rest.next_tick_ms(); }
-std::int64_t Node::rested_ms() const { return parts_->core.rest.rested_ms(parts_->core.now.mono_ms); }
-bool Node::knows_peers() const { return parts_->core.peers.is_up_to_date(); }
-NodeId Node::self() const { return parts_->core.config.self; }
-const Counters& Node::counters() const { return parts_->core.counters; }
-Hlc Node::hlc() const { return parts_->core.clock.last(); }
-LayoutId Node::layout() const { return parts_->core.placement.head().id(); }
-const LayoutHistory& Node::layouts() const { return parts_->core.placement.history(); }
-std::vector<Member> Node::members() const { return parts_->core.peers.members_now(); }
-std::size_t Node::bytes_under_way() const { return parts_->core.bytes_held(); }
+std::int64_t Node::next_tick_ms() const { return parts_->run.rest.next_tick_ms(); }
+std::int64_t Node::rested_ms() const { return parts_->run.rest.rested_ms(parts_->run.now.mono_ms); }
+bool Node::knows_peers() const { return parts_->ring.peers.is_up_to_date(); }
+NodeId Node::self() const { return parts_->run.config.self; }
+const Counters& Node::counters() const { return parts_->run.counters; }
+Hlc Node::hlc() const { return parts_->run.clock.last(); }
+LayoutId Node::layout() const { return parts_->ring.placement.head().id(); }
+const LayoutHistory& Node::layouts() const { return parts_->ring.placement.history(); }
+std::vector<Member> Node::members() const { return parts_->ring.peers.members_now(); }
+std::size_t Node::bytes_under_way() const { return parts_->run.bytes_held(); }
 bool Node::crowded() const { return parts_->admission.is_crowded(); }
 bool Node::knows_members() const { return parts_->membership.known(); }
 bool Node::is_excused() const { return parts_->membership.is_excused(); }
 bool Node::has_left() const { return parts_->membership.has_left(); }
 bool Node::shows_to(NodeId host) const { return parts_->membership.shows_to(host); }
 std::vector<BanView> Node::bans() const { return parts_->bans.view(); }
-bool Node::is_banned(NodeId host) const { return parts_->core.bans.has(host); }
+bool Node::is_banned(NodeId host) const { return parts_->ring.bans.has(host); }
 bool Node::needs_force(NodeId host) const { return parts_->membership.objection_to_excuse(host, false).has_value(); }
-bool Node::roams(NodeId host) const { return parts_->core.placement.head().roams(host); }
+bool Node::roams(NodeId host) const { return parts_->ring.placement.head().roams(host); }
 std::uint64_t Node::only_here() const {
-  return parts_->core.store.hint_count(kJournal) + (parts_->core.withholding.is_returning() ? withheld() : 0);
+  return parts_->disk.store.hint_count(kJournal) + (parts_->backlog.withholding.is_returning() ? withheld() : 0);
 }
 std::uint64_t Node::send_spared_blocks() {
   parts_->journal.spared().recall_all();
-  return parts_->core.store.hint_count(kSpared);
+  return parts_->disk.store.hint_count(kSpared);
 }
-bool Node::journal_waits() const { return parts_->core.journal_waits(); }
+bool Node::journal_waits() const { return parts_->backlog.journal_waits(); }
 SpaceView Node::space() const { return parts_->reclaimer.view(); }
-bool Node::is_full() const { return parts_->core.is_full(self()); }
+bool Node::is_full() const { return parts_->ring.is_full(self()); }
 RoomView Node::room() const {
   auto out = parts_->room.view();
   out.is_evicting |= parts_->offline_eviction.is_busy();
@@ -388,17 +392,17 @@ void Node::set_files_in_use(std::optional<FileRanks> files) { parts_->room.set_f
 void Node::set_selective(bool is_selective) { parts_->room.set_selective(is_selective); }
 void Node::evict(const std::vector<BlockKey>& spans) { parts_->room.set_unwanted(spans); }
 void Node::defer_blocks(std::int64_t for_ms) { parts_->room.defer(for_ms); }
-bool Node::has_block(const BlockKey& key) const { return parts_->core.has_block(key); }
-bool Node::has_first_copy() const { return parts_->core.placement.reading().roams(self()) && incomplete() == 0; }
+bool Node::has_block(const BlockKey& key) const { return parts_->disk.has_block(key); }
+bool Node::has_first_copy() const { return parts_->ring.placement.reading().roams(self()) && incomplete() == 0; }
 double Node::given() const { return parts_->anti_entropy.given(); }
 const std::optional<Obstacle>& Node::obstacle() const { return parts_->anti_entropy.obstacle(); }
-std::uint64_t Node::withheld() const { return parts_->core.store.hint_count(kWithheld); }
-bool Node::is_stolen(const RowKey& key) const { return parts_->core.withholding.is_stolen(key); }
-bool Node::carries_stolen_rows() const { return parts_->core.withholding.is_active(); }
-bool Node::would_wait(const RowKey& key) const { return parts_->core.withholding.would_wait(key); }
+std::uint64_t Node::withheld() const { return parts_->disk.store.hint_count(kWithheld); }
+bool Node::is_stolen(const RowKey& key) const { return parts_->backlog.withholding.is_stolen(key); }
+bool Node::carries_stolen_rows() const { return parts_->backlog.withholding.is_active(); }
+bool Node::would_wait(const RowKey& key) const { return parts_->backlog.withholding.would_wait(key); }
 void Node::set_waiting_rule(WaitingRule& rule) {
-  parts_->core.withholding.set_rule(rule);
-  parts_->core.openings.start();
+  parts_->backlog.withholding.set_rule(rule);
+  parts_->guards.openings.start();
 }
 void Node::set_sealed(bool is_sealed) { parts_->admission.set_sealed(is_sealed); }
 bool Node::is_sealed() const { return parts_->admission.is_sealed(); }

@@ -1,7 +1,6 @@
-// All parts of one node, each built with those that it uses. Private to node.cc and routing.cc.
+// All parts of one node, each built with the shared state and the parts that it uses. Private to Node.
 #pragma once
 
-#include <cstdint>
 #include <utility>
 
 #include "cluster/core/admission/admission.h"
@@ -44,60 +43,65 @@
 
 namespace kinfs::cluster {
 
-struct NodeParts {
-  NodeParts(NodeConfig config, const Reader& store, std::uint64_t seed) : core(std::move(config), store, seed) {}
+struct NodeParts : Core {
+  using Core::Core;
   NodeParts(const NodeParts&) = delete;
   NodeParts& operator=(const NodeParts&) = delete;
 
-  Core core;
-  Horizon horizon{core};
-  PartitionSums sums{core};
-  Shedding shedding{core};
-  AntiEntropy anti_entropy{core, sums, horizon, shedding};
-  LeaseHolder leases{core, anti_entropy};
-  ChangeFeed feed{core, leases};
-  WriteGate gate{core, feed};
+  Horizon horizon{{run, ring, disk, effects}};
+  PartitionSums sums{{run, ring, disk, effects}};
+  Shedding shedding{{run, ring, disk, effects, net}};
+  AntiEntropy anti_entropy{{run, ring, disk, backlog, effects, net}, sums, horizon, shedding};
+  LeaseHolder leases{{run, ring, disk, net}, anti_entropy};
+  ChangeFeed feed{{run, ring, disk, net}, leases};
+  WriteGate gate{{run, ring, disk, net}, feed};
   Claims claims;
   SaveWatch saves;
-  Outbox outbox{core, saves};
-  Replica replica{core, claims, gate};
-  Replication replication{core, outbox, gate};
-  Journal journal{core, saves};
-  Carrier carrier{core, replica, journal, [this] { return room.lacks_room(); }};
-  PutCoordinator puts{core, replication, claims, horizon, journal, saves, [this](const Asker& asker, PutRequest r) {
-                        forwarder.put(asker, std::move(r));
+  Outbox outbox{{run, ring, backlog, effects, net}, saves};
+  Replica replica{{run, ring, disk, backlog, effects, net}, claims, gate};
+  Replication replication{{run, ring, disk, effects, net}, outbox, gate};
+  Journal journal{{run, ring, disk, backlog, effects, net}, saves};
+  Carrier carrier{{run, ring, disk, backlog, effects}, replica, journal, [this] { return room.lacks_room(); }};
+  PutCoordinator puts{{run, ring, disk, backlog, guards, effects, net},
+                      replication,
+                      claims,
+                      horizon,
+                      journal,
+                      saves,
+                      [this](const Asker& asker, PutRequest r) { forwarder.put(asker, std::move(r)); }};
+  Forwarder forwarder{{run, ring, net}, anti_entropy, [this](const Asker& asker, PutRequest r) {
+                        puts.put(asker, std::move(r), true);
                       }};
-  Forwarder forwarder{core, anti_entropy,
-                      [this](const Asker& asker, PutRequest r) { puts.put(asker, std::move(r), true); }};
-  ReadCoordinator reads{core, horizon, leases, forwarder};
-  BlockCoordinator blocks{core,
+  ReadCoordinator reads{{run, ring, disk, backlog, guards, effects, net}, horizon, leases, forwarder};
+  BlockCoordinator blocks{{run, ring, disk, backlog, effects, net},
                           replication,
                           {[this](const BlockKey& key) { return room.may_keep(key); },
                            [this](const BlockKey& key) { room.was_read(key); }}};
-  HintReplay hints{core};
-  OpeningCheck opening_check{core, anti_entropy, leases};
-  Relay relay{core, outbox, gate};
-  Reaper reaper{core, sums, horizon};
-  Scrub scrub{core, horizon, sums};
-  Contacts contacts{core};
-  TreeRefs tree_refs{core, contacts};
-  Inventory inventory{core, contacts, tree_refs};
-  Reclaimer reclaimer{core, contacts, tree_refs, shedding};
-  Room room{core, anti_entropy, tree_refs};
-  OfflineEviction offline_eviction{core, room, tree_refs};
-  Membership membership{core,
+  HintReplay hints{{run, ring, disk, backlog, effects, net}};
+  OpeningCheck opening_check{{run, ring, disk, guards, effects, net}, anti_entropy, leases};
+  Relay relay{{run, ring, disk, backlog, effects, net}, outbox, gate};
+  Reaper reaper{{run, ring, disk, effects, net}, sums, horizon};
+  Scrub scrub{{run, ring, disk, effects, net}, horizon, sums};
+  Contacts contacts{{run, ring, disk, effects}};
+  TreeRefs tree_refs{{run, disk, effects, net}, contacts};
+  Inventory inventory{{run, ring, disk, net}, contacts, tree_refs};
+  Reclaimer reclaimer{{run, ring, disk, effects, net}, contacts, tree_refs, shedding};
+  Room room{{run, ring, disk, backlog, effects, net}, anti_entropy, tree_refs};
+  OfflineEviction offline_eviction{{run, ring, disk, effects}, room, tree_refs};
+  Membership membership{{run, ring, disk, effects, net},
                         {[this] { anti_entropy.members_changed(); }, [this](Gossip& out) { horizon.add_to(out); }}};
-  BanKeeper bans{core, membership};
-  VolumeTable volumes{core};
-  Heartbeat heartbeat{core, membership, volumes, horizon, anti_entropy, contacts, tree_refs};
-  Transition transition{core, membership, anti_entropy, replication, reads, blocks, gate};
+  BanKeeper bans{{run, ring, disk, effects, net}, membership};
+  VolumeTable volumes{{run, ring, disk, effects, net}};
+  Heartbeat heartbeat{
+      {run, ring, disk, backlog, guards, net}, membership, volumes, horizon, anti_entropy, contacts, tree_refs};
+  Transition transition{{run, ring}, membership, anti_entropy, replication, reads, blocks, gate};
   ForwardsTaken forwards_taken;
-  Admission admission{core, membership, replication, reads, blocks, forwarder};
-  DeferredMessages deferred{core, admission};
-  DotReservation reservation{core};
-  BackgroundSync background_sync{core};
-  LockVoter lock_voter{core};
-  LockCoordinator locks{core, lock_voter};
+  Admission admission{{run, ring, disk}, membership, replication, reads, blocks, forwarder};
+  DeferredMessages deferred{{run}, admission};
+  DotReservation reservation{{run, disk, effects}};
+  BackgroundSync background_sync{{run, effects}};
+  LockVoter lock_voter{{run, ring}};
+  LockCoordinator locks{{run, ring, net}, lock_voter};
   bool has_resumed = false;  // by Node::resume()
 };
 

@@ -12,44 +12,43 @@ struct Overloaded : F... {
 };
 
 void take_forwarded(NodeParts& node, const Message& message, Request request) {
-  auto& core = node.core;
-  if (!node.forwards_taken.first_time(message.from, message.id) && !core.bug(PlantedBug::kForwardTwice)) return;
+  if (!node.forwards_taken.first_time(message.from, message.id) && !node.run.bug(PlantedBug::kForwardTwice)) return;
   auto* put = std::get_if<PutRequest>(&request);
-  const Asker asker{false, 0, message.from, message.id, core.now.mono_ms + message.ttl_ms};
+  const Asker asker{false, 0, message.from, message.id, node.run.now.mono_ms + message.ttl_ms};
   if (put == nullptr || put->has_blocks()) {
-    return core.answer(core.new_id(), asker, Error{Errc::kUnsupported, "only puts are forwarded"});
+    return node.net.answer(node.run.new_id(), asker, Error{Errc::kUnsupported, "only puts are forwarded"});
   }
   if (auto error = node.admission.refusal_of_forwarded()) {
-    return core.answer(core.new_id(), asker, std::move(*error));
+    return node.net.answer(node.run.new_id(), asker, std::move(*error));
   }
   node.puts.put(asker, std::move(*put));
 }
 
 /// The coordinator and one more are a majority of three owners. So an exclusive put that an owner coordinates is taken
 /// by none, or stands. A put that another host coordinates could lose after an owner has shown it to readers.
-bool coordinates(const Core& core, const PutRequest& put) {
-  if (core.withholding.covers(put, /*is_own=*/true)) return true;
+bool coordinates(const Core& node, const PutRequest& put) {
+  if (node.backlog.withholding.covers(put, /*is_own=*/true)) return true;
   const auto shard = shard_of(put.volume, put.partition_key);
-  const bool needs_owner = put.options.exclusive && !core.roams() && !core.placement.history().changing() &&
-                           !core.bug(PlantedBug::kContestWithoutVote);
+  const bool needs_owner = put.options.exclusive && !node.ring.roams() && !node.ring.placement.history().changing() &&
+                           !node.run.bug(PlantedBug::kContestWithoutVote);
   if (needs_owner && put.is_contested) {
-    for (const auto owner : core.placement.head().owners(shard)) {
-      if (core.peers.healthy(owner)) return owner == core.config.self;
+    for (const auto owner : node.ring.placement.head().owners(shard)) {
+      if (node.ring.peers.healthy(owner)) return owner == node.run.config.self;
     }
   }
   // A full disk may refuse the row at any moment.
-  const auto has_room = [&](NodeId owner) { return core.peers.healthy(owner) && !core.is_full(owner); };
-  if (core.is_full(core.config.self) && !core.roams() && !core.works_alone(shard) &&
-      std::ranges::any_of(core.placement.head().owners(shard), has_room))
+  const auto has_room = [&](NodeId owner) { return node.ring.peers.healthy(owner) && !node.ring.is_full(owner); };
+  if (node.ring.is_full(node.run.config.self) && !node.ring.roams() && !node.disk.works_alone(shard) &&
+      std::ranges::any_of(node.ring.placement.head().owners(shard), has_room))
     return false;
-  return needs_owner ? core.placement.owns(core.config.self, shard) : core.keeps(ItemKind::kRow, shard);
+  return needs_owner ? node.ring.placement.owns(node.run.config.self, shard) : node.ring.keeps(ItemKind::kRow, shard);
 }
 
 /// Refuses live rows whose guards are missing, since a later round might save them. Returns whether it has done so.
 bool refuses_unguarded(NodeParts& node, const Message& message, const std::vector<std::pair<Bytes, Row>>& rows) {
-  auto obstacle = node.core.guards.obstacle();
+  auto obstacle = node.guards.obstacle();
   if (!obstacle || std::ranges::none_of(rows, [](const auto& row) { return row.second.is_live(); })) return false;
-  node.replica.refuse(node.core.new_id(), {message.from, message.id}, std::move(*obstacle));
+  node.replica.refuse(node.run.new_id(), {message.from, message.id}, std::move(*obstacle));
   return true;
 }
 
@@ -60,23 +59,23 @@ void take(NodeParts& node, const Message& message, HandOver& rows) {
   if (rows.carry) return node.carrier.take(message, std::move(rows));
   node.replica.take_over(message, rows);
   node.journal.spared().arrived(rows.writes);
-  if (!node.core.placement.head().roams(message.from)) node.journal.left().arrived(rows.writes);
+  if (!node.ring.placement.head().roams(message.from)) node.journal.left().arrived(rows.writes);
 }
 
 /// A laptop may be stolen, and its thief must not get other bytes stored under the hash of a block.
-void distrust_far(const Core& core, const Message& message, Checksum& checksum) {
-  if (core.is_far(message.from)) checksum = {};
+void distrust_far(const Ring& ring, const Message& message, Checksum& checksum) {
+  if (ring.is_far(message.from)) checksum = {};
 }
 
 void take(NodeParts& node, const Message& message, WriteRows& write) {
   if (refuses_unguarded(node, message, write.rows)) return;
-  for (auto& block : write.blocks) distrust_far(node.core, message, block.checksum);
+  for (auto& block : write.blocks) distrust_far(node.ring, message, block.checksum);
   if (!write.blocks.empty()) node.contacts.sent_block(message.from, 0);
   if (node.replica.unpack(message, write)) node.replica.write_rows(message, write);
 }
 
 void take(NodeParts& node, const Message& message, WriteBlock& block) {
-  distrust_far(node.core, message, block.checksum);
+  distrust_far(node.ring, message, block.checksum);
   node.contacts.sent_block(message.from, block.age_ms);
   if (!node.replica.unpack(message, block)) return;
   if (block.carry) return node.carrier.take(message, std::move(block));
@@ -87,9 +86,13 @@ void take(NodeParts& node, const Message& message, WriteBlock& block) {
 
 void route(NodeParts& node, Message& message) {
   if (auto error = node.admission.refusal(message))
-    return node.replica.refuse(node.core.new_id(), {message.from, message.id}, std::move(*error));
-  node.core.openings.heard(message);
-  if (node.core.guards.take(message)) serve(node, message);
+    return node.replica.refuse(node.run.new_id(), {message.from, message.id}, std::move(*error));
+  node.guards.openings.heard(message);
+  auto guards = node.guards.take(message);
+  if (guards.empty()) return serve(node, message);
+  const auto origin = node.run.new_id();
+  node.effects.on_save_failure(origin, [&node](const Error& error) { node.guards.save_failed(error); });
+  node.effects.save(origin, std::move(guards));
 }
 
 void serve(NodeParts& node, Message& message) {
@@ -130,56 +133,53 @@ void serve(NodeParts& node, Message& message) {
                  [&](LockCall& b) { node.locks.vote(message.from, message.id, b); },
                  [&](WriteRowsReply& b) {
                    if (b.is_taken()) node.gate.confirmed(message.id, message.from);
-                   node.core.calls.deliver(message);
+                   node.net.calls.deliver(message);
                  },
                  [&]<class T>(T&) {
                    static_assert(!IsQuestion<T>, "each question needs a part that answers it");
-                   node.core.calls.deliver(message);
+                   node.net.calls.deliver(message);
                  },
              },
              message.body);
 }
 
 void route(NodeParts& node, const Asker& asker, Request request) {
-  auto& core = node.core;
-  std::visit(
-      Overloaded{
-          [&](GetRequest& r) {
-            if (r.wants_lease) node.leases.want();
-            node.reads.get(asker, std::move(r));
-          },
-          [&](ScanRequest& r) { node.reads.scan(asker, std::move(r)); },
-          [&](PutRequest& r) {
-            if (coordinates(core, r)) return node.puts.put(asker, std::move(r));
-            node.forwarder.put(asker, std::move(r));
-          },
-          [&](PutBlockRequest& r) {
-            if (r.is_seed) return node.room.seed(asker, r);
-            if (auto busy = node.room.admit(r.key)) return core.answer(core.new_id(), asker, std::move(*busy));
-            node.blocks.put(asker, std::move(r));
-          },
-          [&](GetBlockRequest& r) { node.blocks.get(asker, r); },
-          [&](SyncBlocksRequest& r) { node.blocks.sync(asker, r.blocks); },
-          [&](HoldTreesRequest& r) { node.tree_refs.hold(asker, std::move(r)); },
-          [&](ChangesRequest& r) {
-            node.feed.ask(asker, r);
-            node.gate.mount_has_asked();
-          },
-          [&](LockCall& r) { node.locks.ask(asker, std::move(r)); },
-          [&](AdmitRequest& r) { node.membership.admit(asker, std::move(r)); },
-          [&](ChangeMemberRequest& r) {
-            if (r.change == ChangeMemberRequest::Change::kBan) return node.bans.ban(asker, r.host);
-            node.membership.change(asker, r);
-          },
-          [&](VolumesRequest& r) { node.volumes.ask(asker, r); },
-          [&](UsageRequest&) {
-            core.answer(core.new_id(), asker, node.room.usage_for_programs(node.shedding.duty().block_bytes));
-          },
-          [&](AdminRequest& r) {
-            core.answer(core.new_id(), asker, Error{Errc::kUnsupported, "'" + r.command + "' is not known here"});
-          },
-      },
-      request);
+  const auto answer = [&](Answer what) { node.net.answer(node.run.new_id(), asker, std::move(what)); };
+  std::visit(Overloaded{
+                 [&](GetRequest& r) {
+                   if (r.wants_lease) node.leases.want();
+                   node.reads.get(asker, std::move(r));
+                 },
+                 [&](ScanRequest& r) { node.reads.scan(asker, std::move(r)); },
+                 [&](PutRequest& r) {
+                   if (coordinates(node, r)) return node.puts.put(asker, std::move(r));
+                   node.forwarder.put(asker, std::move(r));
+                 },
+                 [&](PutBlockRequest& r) {
+                   if (r.is_seed) return node.room.seed(asker, r);
+                   if (auto busy = node.room.admit(r.key)) return answer(std::move(*busy));
+                   node.blocks.put(asker, std::move(r));
+                 },
+                 [&](GetBlockRequest& r) { node.blocks.get(asker, r); },
+                 [&](SyncBlocksRequest& r) { node.blocks.sync(asker, r.blocks); },
+                 [&](HoldTreesRequest& r) { node.tree_refs.hold(asker, std::move(r)); },
+                 [&](ChangesRequest& r) {
+                   node.feed.ask(asker, r);
+                   node.gate.mount_has_asked();
+                 },
+                 [&](LockCall& r) { node.locks.ask(asker, std::move(r)); },
+                 [&](AdmitRequest& r) { node.membership.admit(asker, std::move(r)); },
+                 [&](ChangeMemberRequest& r) {
+                   if (r.change == ChangeMemberRequest::Change::kBan) return node.bans.ban(asker, r.host);
+                   node.membership.change(asker, r);
+                 },
+                 [&](VolumesRequest& r) { node.volumes.ask(asker, r); },
+                 [&](UsageRequest&) { answer(node.room.usage_for_programs(node.shedding.duty().block_bytes)); },
+                 [&](AdminRequest& r) {
+                   answer(Error{Errc::kUnsupported, "'" + r.command + "' is not known here"});
+                 },
+             },
+             request);
 }
 
 }  // namespace kinfs::cluster

@@ -6,7 +6,7 @@
 
 #include <chrono>
 
-#include "cluster/core/core.h"
+#include "cluster/core/backlog/withholding.h"
 #include "cluster/net/pause_watch.h"
 #include "fs/format/links.h"
 #include "fs/format/place.h"

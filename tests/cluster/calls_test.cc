@@ -15,7 +15,7 @@ class CallsTest : public CoreTest {
     config.roaming = {NodeId{3}};
     start();
   }
-  Calls& calls() { return parts_of(*node).core.calls; }
+  Calls& calls() { return parts_of(*node).net.calls; }
   void ask(std::uint64_t peer, CallTerms terms) {
     calls().ask(open, NodeId{peer}, SyncStore{"short"}, std::move(terms), [this](const Response<SyncStoreReply>& got) {
       const auto what = got ? got->run : got.is_silent ? "silence" : got.error->text;

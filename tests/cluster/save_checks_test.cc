@@ -11,7 +11,7 @@ class SaveChecks : public CoreTest {
   SaveChecks() {
     NodeMeta meta;
     parts.membership.start(meta);
-    (void)core.take_effects();
+    (void)effects.take();
     add_version(first, version("first"), {NodeId{2}, 1});
     second = superseding(first, {{NodeId{2}, 1}});
     add_version(second, version("second"), {NodeId{2}, 2});
@@ -19,9 +19,9 @@ class SaveChecks : public CoreTest {
   }
   /// Saves `batch`. Returns the words of the refusal; none if the batch goes to the disk.
   std::string refusal_of(Batch batch) {
-    core.save(core.new_id(), std::move(batch));
-    const auto refused = core.take_refusal();
-    EXPECT_EQ(core.take_effects().size(), refused ? 0u : 1u);
+    effects.save(parts.run.new_id(), std::move(batch));
+    const auto refused = effects.take_refusal();
+    EXPECT_EQ(effects.take().size(), refused ? 0u : 1u);
     return refused ? refused.mapped().text : "";
   }
   void expect_refused(Batch batch, const std::string& words) {
@@ -35,7 +35,7 @@ class SaveChecks : public CoreTest {
   }
 
   NodeParts parts{config, disk, 1};
-  Core& core = parts.core;
+  Effects& effects = parts.effects;
   const RowKey key{VolumeId{2}, "p", "k"};
   Row first, second;  // the stored state is the second, which has replaced the first
 };
@@ -45,7 +45,7 @@ TEST_F(SaveChecks, ARowMustNotForgetAWrite) {
   add_version(concurrent, version("concurrent"), {NodeId{3}, 1});
   expect_refused({.rows = {{key, first}}}, "forgets writes");
   expect_refused({.rows = {{key, concurrent}}}, "forgets writes");
-  EXPECT_EQ(core.row(key).value(), second);
+  EXPECT_EQ(parts.disk.row(key).value(), second);
   EXPECT_EQ(refusal_of({.rows = {{key, merge(second, concurrent)}}}), "");
 }
 
@@ -77,15 +77,15 @@ TEST_F(SaveChecks, AKeeperErasesOnlyRemovedRows) {
 
 TEST_F(SaveChecks, AnOwnerKeepsABlockThatIsYoungOrHasNoAge) {
   const std::uint64_t after_ms = config.reclaim_after_ms;
-  core.dots.runs({.mono_ms = static_cast<std::int64_t>(2 * after_ms)});
-  const auto old_at = core.age_ms() - after_ms;
+  parts.disk.dots.runs({.mono_ms = static_cast<std::int64_t>(2 * after_ms)});
+  const auto old_at = parts.disk.age_ms() - after_ms;
   expect_refused({.erase_blocks = {add_block("young", old_at + 1)}}, "put lately");
   expect_refused({.erase_blocks = {add_block("no age", 0)}}, "put lately");
   EXPECT_EQ(refusal_of({.erase_blocks = {add_block("old", old_at)}}), "");
 }
 
 TEST_F(SaveChecks, AnOwnerKeepsARootThatARowNames) {
-  core.dots.runs({.mono_ms = std::int64_t{2} * config.reclaim_after_ms});
+  parts.disk.dots.runs({.mono_ms = std::int64_t{2} * config.reclaim_after_ms});
   const auto root = add_block("root", 1);
   TreeRef ref{{root.file_id, 0, root.hash}, key};
   ASSERT_TRUE(disk.apply({.put_refs = {ref}}));
@@ -96,23 +96,23 @@ TEST_F(SaveChecks, AnOwnerKeepsARootThatARowNames) {
 }
 
 TEST_F(SaveChecks, ARefusalDropsTheRestOfItsOriginAndNothingElse) {
-  const auto origin = core.new_id(), other = core.new_id();
+  const auto origin = parts.run.new_id(), other = parts.run.new_id();
   const Asker asker{true, 7, {}, 0, 1000};
-  core.save(origin, {.rows = {{key, first}}});
-  core.on_save_failure(origin, [&](const Error& error) { core.answer(origin, asker, error); });
-  core.save(origin, {.add_hints = {{NodeId{2}, 1, key}}});
-  core.after_sync(origin, [] {});
-  core.send(origin, NodeId{2}, 1, 1000, WriteRowsReply{});
-  core.answer(origin, asker, PutResult{});
-  core.send(other, NodeId{3}, 2, 1000, Ping{});
+  effects.save(origin, {.rows = {{key, first}}});
+  effects.on_save_failure(origin, [&](const Error& error) { parts.net.answer(origin, asker, error); });
+  effects.save(origin, {.add_hints = {{NodeId{2}, 1, key}}});
+  effects.after_sync(origin, [] {});
+  parts.net.send(origin, NodeId{2}, 1, 1000, WriteRowsReply{});
+  parts.net.answer(origin, asker, PutResult{});
+  parts.net.send(other, NodeId{3}, 2, 1000, Ping{});
 
-  const auto refused = core.take_refusal();
+  const auto refused = effects.take_refusal();
   ASSERT_TRUE(refused);
-  core.save_failed(refused.key(), refused.mapped());
-  const auto effects = core.take_effects();
-  ASSERT_EQ(effects.size(), 2u);
-  EXPECT_EQ(effects[0].origin, other);
-  EXPECT_EQ(std::get<Error>(std::get<Reply>(effects[1].what).answer).code, Errc::kInternal);
+  effects.save_failed(refused.key(), refused.mapped());
+  const auto taken = effects.take();
+  ASSERT_EQ(taken.size(), 2u);
+  EXPECT_EQ(taken[0].origin, other);
+  EXPECT_EQ(std::get<Error>(std::get<Reply>(taken[1].what).answer).code, Errc::kInternal);
 }
 
 }  // namespace

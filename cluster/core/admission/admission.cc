@@ -13,7 +13,7 @@ Error compacting() { return {Errc::kBusy, "this host is freeing space on its ful
 Membership::Serving Admission::serving(const Message& message) const {
   const auto& body = message.body;
   // A message may have waited for its layout since before the ban, or have brought the news that bans its sender.
-  if (core_.bans.has(message.from) && !core_.bug(PlantedBug::kHearBanned)) return Membership::Serving::kRefuse;
+  if (ring_.bans.has(message.from) && !run_.bug(PlantedBug::kHearBanned)) return Membership::Serving::kRefuse;
   if (is_one_of<ReadRow, ReadPage>(body)) return membership_.serves_read(message.layout, message.from);
   if (is_one_of<WriteRows, HandOver, WriteBlock, SyncBlocks, SyncStore>(body)) {
     return membership_.serves_write(message.layout);
@@ -26,42 +26,42 @@ Membership::Serving Admission::serving(const Message& message) const {
 std::optional<Error> Admission::refusal(const Request& request) {
   if (std::holds_alternative<UsageRequest>(request) && membership_.known()) return std::nullopt;
   if (auto error = membership_.serves_nothing()) {
-    core_.count(&Counters::refused);
+    run_.count(&Counters::refused);
     return error;
   }
   const bool writes = std::holds_alternative<PutRequest>(request) || std::holds_alternative<PutBlockRequest>(request);
   if (is_sealed_ && writes) return sealed_disk();
   // Only shared files have a history, so other removals are small.
   const auto* put = std::get_if<PutRequest>(&request);
-  if (put != nullptr && put->volume == kVolumeHome && core_.store.needs_pause()) return compacting();
+  if (put != nullptr && put->volume == kVolumeHome && disk_.store.needs_pause()) return compacting();
   return refusal_when_full();
 }
 
 std::optional<Error> Admission::refusal_of_forwarded() {
   if (auto error = membership_.serves_nothing()) {
-    core_.count(&Counters::refused);
+    run_.count(&Counters::refused);
     return Error{Errc::kBusy, std::move(error->text)};
   }
-  if (core_.store.needs_pause()) return compacting();
+  if (disk_.store.needs_pause()) return compacting();
   return is_sealed_ ? sealed_disk() : refusal_when_full();
 }
 
 /// A near host also gives its rows to the other owners, or keeps hints for them. A roaming one relies on its gate. A
 /// block may find no room on any other host.
 std::optional<Error> Admission::refusal(const Message& message) const {
-  if (is_one_of<WriteRows, HandOver>(message.body) && core_.store.needs_pause()) return compacting();
+  if (is_one_of<WriteRows, HandOver>(message.body) && disk_.store.needs_pause()) return compacting();
   if (is_sealed_ && is_one_of<WriteBlock, SyncBlocks>(message.body)) return sealed_disk();
   if (!is_sealed_ || !is_one_of<WriteRows, HandOver>(message.body)) return std::nullopt;
-  const auto& layout = core_.placement.head();
-  const bool is_only_owner = layout.replicas() == 1 && !core_.roams();
+  const auto& layout = ring_.placement.head();
+  const bool is_only_owner = layout.replicas() == 1 && !ring_.roams();
   return layout.roams(message.from) || is_only_owner ? std::optional(sealed_disk()) : std::nullopt;
 }
 
 std::optional<Error> Admission::refusal_when_full() {
-  const auto& config = core_.config;
-  if (under_way() < config.max_under_way && core_.bytes_held() < config.max_bytes_under_way) return std::nullopt;
-  core_.count(&Counters::refused);
-  core_.count(&Counters::refused_busy);
+  const auto& config = run_.config;
+  if (under_way() < config.max_under_way && run_.bytes_held() < config.max_bytes_under_way) return std::nullopt;
+  run_.count(&Counters::refused);
+  run_.count(&Counters::refused_busy);
   return Error{Errc::kBusy, "this host is too busy to take more requests; try again in a moment"};
 }
 
@@ -69,7 +69,7 @@ std::size_t Admission::under_way() const { return writes_.size() + reads_.size()
 
 bool Admission::is_crowded() const {
   const auto unanswered = writes_.unanswered() + reads_.unanswered() + blocks_.size() + forwards_.size();
-  return unanswered >= core_.config.crowded_at || core_.bytes_held() >= core_.config.max_bytes_under_way / 2;
+  return unanswered >= run_.config.crowded_at || run_.bytes_held() >= run_.config.max_bytes_under_way / 2;
 }
 
 }  // namespace kinfs::cluster

@@ -9,7 +9,7 @@
 #include <cstddef>
 #include <optional>
 
-#include "cluster/core/core.h"
+#include "cluster/core/disk/own_disk.h"
 #include "cluster/core/members/membership.h"
 #include "cluster/core/rows/blocks.h"
 #include "cluster/core/rows/forward.h"
@@ -18,11 +18,11 @@
 
 namespace kinfs::cluster {
 
-class Admission {
+class Admission : Uses<Run, const Ring, const OwnDisk> {
  public:
-  Admission(Core& core, const Membership& membership, const Replication& writes, const ReadCoordinator& reads,
+  Admission(Uses shared, const Membership& membership, const Replication& writes, const ReadCoordinator& reads,
             const BlockCoordinator& blocks, const Forwarder& forwards)
-      : core_(core), membership_(membership), writes_(writes), reads_(reads), blocks_(blocks), forwards_(forwards) {}
+      : Uses(shared), membership_(membership), writes_(writes), reads_(reads), blocks_(blocks), forwards_(forwards) {}
 
   /// Whether the node serves this message now, later or never.
   Membership::Serving serving(const Message& message) const;
@@ -43,7 +43,6 @@ class Admission {
  private:
   std::optional<Error> refusal_when_full();
 
-  Core& core_;
   const Membership& membership_;
   const Replication& writes_;
   const ReadCoordinator& reads_;

@@ -25,20 +25,19 @@ std::size_t carried_bytes(const Body& body) {
 }  // namespace
 
 bool DeferredMessages::has_room() const {
-  return messages_.size() < kMost && core_.bytes_held() < core_.config.max_bytes_under_way;
+  return messages_.size() < kMost && run_.bytes_held() < run_.config.max_bytes_under_way;
 }
 
 void DeferredMessages::add(Message message) {
   const auto patience_ms = std::min<std::int64_t>(message.ttl_ms, kPatienceMs);
   const auto bytes = kOperationBytes + carried_bytes(message.body);
-  messages_.push_back({std::move(message), core_.now.mono_ms + patience_ms, core_.hold(bytes)});
+  messages_.push_back({std::move(message), run_.now.mono_ms + patience_ms, run_.hold(bytes)});
 }
 
 std::optional<Message> DeferredMessages::take() {
   if (!may_be_due_) return std::nullopt;
   const auto due = std::find_if(messages_.begin(), messages_.end(), [this](const Deferred& deferred) {
-    return admission_.serving(deferred.message) != Membership::Serving::kDefer ||
-           deferred.until_ms <= core_.now.mono_ms;
+    return admission_.serving(deferred.message) != Membership::Serving::kDefer || deferred.until_ms <= run_.now.mono_ms;
   });
   may_be_due_ = due != messages_.end();
   if (!may_be_due_) return std::nullopt;

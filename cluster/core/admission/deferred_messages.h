@@ -12,16 +12,16 @@
 #include <vector>
 
 #include "cluster/core/admission/admission.h"
-#include "cluster/core/core.h"
+#include "cluster/core/base/run.h"
 
 namespace kinfs::cluster {
 
-class DeferredMessages {
+class DeferredMessages : Uses<Run> {
  public:
   static constexpr std::int64_t kPatienceMs = 300;
   static constexpr std::size_t kMost = 512;
 
-  DeferredMessages(Core& core, const Admission& admission) : core_(core), admission_(admission) {}
+  DeferredMessages(Uses shared, const Admission& admission) : Uses(shared), admission_(admission) {}
 
   bool has_room() const;
   /// Keeps the message; there must be room.
@@ -39,7 +39,6 @@ class DeferredMessages {
     HeldBytes held;
   };
 
-  Core& core_;
   const Admission& admission_;
   std::vector<Deferred> messages_;
   bool may_be_due_ = false;

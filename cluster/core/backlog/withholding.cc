@@ -2,8 +2,6 @@
 
 #include <algorithm>
 
-#include "cluster/core/core.h"
-
 namespace kinfs::cluster {
 
 void withhold(Batch& batch, const Hint& entry) {
@@ -12,26 +10,26 @@ void withhold(Batch& batch, const Hint& entry) {
 }
 
 bool Withholding::is_in(NodeId list, const RowKey& key) const {
-  return core_.store.hint_count(list) != 0 && core_.store.has_hint(list, key);
+  return disk_.store.hint_count(list) != 0 && disk_.store.has_hint(list, key);
 }
 
 bool Withholding::is_stolen(const RowKey& key) const {
   if (!is_in(kWithheld, key) && !is_in(kJournal, key)) return false;
-  const auto row = core_.store.get(key);  // a save of this round may still fail
+  const auto row = disk_.store.get(key);  // a save of this round may still fail
   if (!row) return is_in(kWithheld, key);
-  return std::ranges::any_of(row->versions, [this](const Version& one) { return core_.bans.has(one.dot.node); });
+  return std::ranges::any_of(row->versions, [this](const Version& one) { return ring_.bans.has(one.dot.node); });
 }
 
 /// Finds the stolen rows, unless the last survey still holds. Returns false if a list cannot be read.
 bool Withholding::survey() const {
   constexpr std::size_t kPage = 256;
-  const std::pair now(core_.bans.all().size(), rule_ != nullptr ? rule_->stamp() : 0);
+  const std::pair now(ring_.bans.all().size(), rule_ != nullptr ? rule_->stamp() : 0);
   if (surveyed_ == now || (stolen_.empty() && surveyed_ && surveyed_->first == now.first)) return true;
   surveyed_.reset();
   stolen_.clear();
   for (const auto list : {kWithheld, kJournal}) {
     for (std::uint64_t after = 0;;) {
-      const auto page = core_.store.hints(list, after, kPage);
+      const auto page = disk_.store.hints(list, after, kPage);
       if (!page) return false;
       if (page->empty()) break;
       after = page->back().sequence;
@@ -47,11 +45,11 @@ bool Withholding::survey() const {
 
 /// Afterwards stolen_ is empty unless a row is stolen.
 bool Withholding::has_stolen_guard() const {
-  if (core_.bans.all().empty()) return false;
+  if (ring_.bans.all().empty()) return false;
   const auto finds_guard = [this] {
     for (; !guards_.empty(); guards_.pop_back()) {
       const auto& key = guards_.back();
-      if (is_stolen(key) && guards(key, core_.store.get(key).value_or(Row()))) return true;
+      if (is_stolen(key) && guards(key, disk_.store.get(key).value_or(Row()))) return true;
     }
     return false;
   };
@@ -62,7 +60,7 @@ bool Withholding::has_stolen_guard() const {
 }
 
 bool Withholding::is_active() const {
-  return core_.store.hint_count(kWithheld) != 0 || has_stolen_guard() || !stolen_.empty();
+  return disk_.store.hint_count(kWithheld) != 0 || has_stolen_guard() || !stolen_.empty();
 }
 
 bool Withholding::must_wait(const RowKey& key) const {
@@ -72,12 +70,12 @@ bool Withholding::must_wait(const RowKey& key) const {
 
 bool Withholding::waits(const RowKey& key, const Row& row) const {
   // A row with nothing else is left to the gate, which may have it from before the theft.
-  const auto is_honest = [this](const Version& one) { return !core_.bans.has(one.dot.node); };
+  const auto is_honest = [this](const Version& one) { return !ring_.bans.has(one.dot.node); };
   return must_wait(key) && (row.versions.empty() || std::ranges::any_of(row.versions, is_honest));
 }
 
 bool Withholding::stays(const RowKey& key) const {
-  return !core_.bans.all().empty() && (is_stolen(key) || must_wait(key));
+  return !ring_.bans.all().empty() && (is_stolen(key) || must_wait(key));
 }
 
 bool Withholding::would_wait(const RowKey& key) const {
@@ -87,13 +85,13 @@ bool Withholding::would_wait(const RowKey& key) const {
 
 bool Withholding::covers(const RowKey& key) const {
   // No gate checks the entries that are left in the journal when roaming ends.
-  if (!is_in(kWithheld, key) && (core_.roams() || !is_in(kJournal, key))) return false;
+  if (!is_in(kWithheld, key) && (ring_.roams() || !is_in(kJournal, key))) return false;
   return is_stolen(key) || would_wait(key);
 }
 
 bool Withholding::covers(const PutRequest& put, bool is_own) const {
-  if (core_.bans.all().empty()) return false;
-  const bool is_unchecked = is_own && !core_.works_alone(shard_of(put.volume, put.partition_key));
+  if (ring_.bans.all().empty()) return false;
+  const bool is_unchecked = is_own && !disk_.works_alone(shard_of(put.volume, put.partition_key));
   return std::ranges::any_of(put.rows, [&](const RowPut& one) {
     const RowKey key{put.volume, put.partition_key, one.sort_key};
     return covers(key) || (is_unchecked && would_wait(key));
@@ -105,7 +103,7 @@ bool Withholding::keeps_place(const RowKey& key, const Row& row) const {
 }
 
 bool Withholding::is_returning() const {
-  return core_.store.hint_count(kWithheld) != 0 && !has_stolen_guard() && phase_ == Phase::kStopped;
+  return disk_.store.hint_count(kWithheld) != 0 && !has_stolen_guard() && phase_ == Phase::kStopped;
 }
 
 void Withholding::end_return() {
@@ -114,8 +112,8 @@ void Withholding::end_return() {
 }
 
 bool Withholding::is_draining() const {
-  if (phase_ == Phase::kOpen || core_.bans.all().empty() || core_.roams()) return false;
-  const auto first = core_.store.hints(kJournal, 0, 1);
+  if (phase_ == Phase::kOpen || ring_.bans.all().empty() || ring_.roams()) return false;
+  const auto first = disk_.store.hints(kJournal, 0, 1);
   return !first || !first->empty();
 }
 

@@ -1,4 +1,4 @@
-// Decides which rows this host shows to no other one after a theft. Their hints have the target kWithheld.
+// Decides which rows this host shows to no other one after a theft.
 //
 // A row is *stolen* if it has a version of a stolen host, and no gate has taken it (rows/carrier.h). It is a *guard* if
 // it keeps users from other rows, as the rights of a closed folder do. Any other write may rely on a guard, so:
@@ -14,11 +14,12 @@
 #include <utility>
 #include <vector>
 
-#include "cluster/core/node.h"
+#include "cluster/core/disk/own_disk.h"
 
 namespace kinfs::cluster {
 
-class Core;
+/// Hints for this target name the rows that go nowhere because of a theft.
+inline constexpr NodeId kWithheld{~0ULL};
 
 /// The core knows no files, so its host answers these questions.
 class WaitingRule {
@@ -41,9 +42,9 @@ class WaitingRule {
   virtual std::vector<Bytes> stored_keys(ByteView prefix) const = 0;
 };
 
-class Withholding {
+class Withholding : Uses<const Ring, const OwnDisk> {
  public:
-  explicit Withholding(const Core& core) : core_(core) {}
+  explicit Withholding(Uses shared) : Uses(shared) {}
   void set_rule(WaitingRule& rule) { rule_ = &rule; }
   /// Null on a node without files.
   WaitingRule* rule() const { return rule_; }
@@ -83,7 +84,6 @@ class Withholding {
   bool has_stolen_guard() const;
   bool must_wait(const RowKey& key) const;
 
-  const Core& core_;
   WaitingRule* rule_ = nullptr;
   mutable Phase phase_ = Phase::kStopped;        // the last run may have ended in any phase
   mutable std::vector<RowKey> stolen_, guards_;  // of the last survey; a carrier takes no new ones

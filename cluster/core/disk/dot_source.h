@@ -19,17 +19,17 @@
 #include <utility>
 #include <vector>
 
+#include "cluster/core/base/node_types.h"
 #include "cluster/core/base/only.h"
-#include "cluster/core/node.h"
 #include "storage/disk/damage.h"
 
 namespace kinfs::cluster {
 
 class BanKeeper;
 class Contacts;
-class Core;
 class Horizon;
 class Membership;
+class OwnDisk;
 class Reaper;
 class Surrender;
 class VolumeTable;
@@ -95,12 +95,12 @@ class DotSource {
   /// Whether an earlier start made the dot with that counter, and this disk does not know it.
   bool is_of_lost_start(std::uint64_t counter) const { return counter >= skipped_from_ && counter < started_at_; }
   /// Sets the partitions in which rows may be missing, and returns the record to save. Blocks may be missing still.
-  NodeMeta with_incomplete(Only<Core>, const Bytes& partitions) {
+  NodeMeta with_incomplete(Only<OwnDisk>, const Bytes& partitions) {
     meta_.incomplete = partitions.empty() ? kBlocksAlone : partitions;
     return meta_;
   }
   /// Notes that no block is missing, and returns the record to save. Call it when no row is missing.
-  NodeMeta with_all_blocks(Only<Core>) {
+  NodeMeta with_all_blocks(Only<OwnDisk>) {
     meta_.incomplete.clear();
     return meta_;
   }

@@ -5,23 +5,22 @@
 
 #include <utility>
 
-#include "cluster/core/core.h"
+#include "cluster/core/effects/effects.h"
 
 namespace kinfs::cluster {
 
-class BackgroundSync {
+class BackgroundSync : Uses<Run, Effects> {
  public:
-  explicit BackgroundSync(Core& core) : core_(core) {}
+  explicit BackgroundSync(Uses shared) : Uses(shared) {}
   /// Asks for a sync once the oldest write that no sync covers is NodeConfig::sync_after_ms old.
   void tick() {
-    const std::int64_t after_ms = core_.config.sync_after_ms;
-    const auto since_ms = core_.unsynced_since_ms();
-    if (after_ms == 0 || !since_ms || core_.now.mono_ms - *since_ms < after_ms || std::exchange(syncs_, true)) return;
-    core_.after_sync(core_.new_id(), [this] { syncs_ = false; });
+    const std::int64_t after_ms = run_.config.sync_after_ms;
+    const auto since_ms = effects_.unsynced_since_ms();
+    if (after_ms == 0 || !since_ms || run_.now.mono_ms - *since_ms < after_ms || std::exchange(syncs_, true)) return;
+    effects_.after_sync(run_.new_id(), [this] { syncs_ = false; });
   }
 
  private:
-  Core& core_;
   bool syncs_ = false;
 };
 

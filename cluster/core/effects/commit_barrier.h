@@ -2,7 +2,7 @@
 //
 // A commit saves blocks and row, and syncs them together. If the row went on alone meanwhile, as to a laptop or in the
 // answer to a read, a power cut could leave it without its blocks. So each message and answer that has such a version
-// waits for a sync, whichever part has made it (Core::add_output).
+// waits for a sync, whichever part has made it (Effects::add_output).
 //
 // Threading: none.
 #pragma once

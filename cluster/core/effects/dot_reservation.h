@@ -5,18 +5,17 @@
 
 #include <cstdint>
 
-#include "cluster/core/core.h"
+#include "cluster/core/effects/effects.h"
 
 namespace kinfs::cluster {
 
-class DotReservation {
+class DotReservation : Uses<Run, OwnDisk, Effects> {
  public:
-  explicit DotReservation(Core& core) : core_(core) {}
+  explicit DotReservation(Uses shared) : Uses(shared) {}
   /// Saves the next reservation when the present one runs low. Tries again later when the disk does not take it.
   void tick();
 
  private:
-  Core& core_;
   std::int64_t next_ms_ = 0;  // no attempt before this time
 };
 

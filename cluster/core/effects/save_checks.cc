@@ -17,14 +17,14 @@ tl::unexpected<Error> broken(std::string_view refused, ByteView name, std::strin
 }
 
 /// Returns the stored row; an empty one if it is damaged.
-Result<Row> row_to_replace(const Core& core, const RowKey& key) {
-  auto stored = core.row(key);
+Result<Row> row_to_replace(const OwnDisk& disk, const RowKey& key) {
+  auto stored = disk.row(key);
   if (!stored && stored.error().code == Errc::kCorrupt) return Row{};
   return stored;
 }
 
-Result<void> check_saved_row(const Core& core, const RowKey& key, const Row& row) {
-  const auto stored = row_to_replace(core, key);
+Result<void> check_saved_row(const OwnDisk& disk, const RowKey& key, const Row& row) {
+  const auto stored = row_to_replace(disk, key);
   if (!stored) return tl::unexpected(stored.error());
   if (!std::is_gteq(row.context.compare(stored->context)))
     return broken("save row", row_key_bytes(key), "the new state forgets writes that the stored one has seen");
@@ -36,25 +36,26 @@ Result<void> check_saved_row(const Core& core, const RowKey& key, const Row& row
   return {};
 }
 
-Result<void> check_erased_row(const Core& core, const RowKey& key) {
-  if (!core.keeps(ItemKind::kRow, shard_of(key.volume, key.partition_key))) return {};
-  const auto stored = row_to_replace(core, key);
+Result<void> check_erased_row(const Ring& ring, const OwnDisk& disk, const RowKey& key) {
+  if (!ring.keeps(ItemKind::kRow, shard_of(key.volume, key.partition_key))) return {};
+  const auto stored = row_to_replace(disk, key);
   if (!stored) return tl::unexpected(stored.error());
   if (stored->empty() || stored->is_grave()) return {};
   return broken("erase row", row_key_bytes(key), "this host keeps it, and it was not removed");
 }
 
-Result<void> check_erased_blocks(const Core& core, const std::vector<BlockKey>& keys) {
+Result<void> check_erased_blocks(const Run& run, const Ring& ring, const OwnDisk& disk,
+                                 const std::vector<BlockKey>& keys) {
   Bytes file;
   std::vector<TreeRef> refs;  // of `file`
   for (const auto& key : keys) {
     const auto partition = partition_of(key.volume, block_partition_key(key));
-    if (core.roams() || !core.placement.owns(core.config.self, partition)) continue;
-    if (const auto put_at = core.put_at(key); put_at == 0 || put_at + core.config.reclaim_after_ms > core.age_ms())
+    if (ring.roams() || !ring.placement.owns(run.config.self, partition)) continue;
+    if (const auto put_at = disk.put_at(key); put_at == 0 || put_at + run.config.reclaim_after_ms > disk.age_ms())
       return broken("erase block", bytes_view(key.hash), "it was put lately, and its version may be on its way");
     if (key.span != 0) continue;  // roots lie in the first span
     if (auto prefix = tree_ref_prefix(key.volume, key.file_id); prefix != file) {
-      auto page = core.store.tree_refs(prefix, {}, SIZE_MAX);
+      auto page = disk.store.tree_refs(prefix, {}, SIZE_MAX);
       if (!page) return pass(std::move(page));
       refs = std::move(page->refs);
       file = std::move(prefix);
@@ -69,16 +70,16 @@ Result<void> check_erased_blocks(const Core& core, const std::vector<BlockKey>& 
 
 }  // namespace
 
-Result<void> check_save(const Core& core, const Batch& batch) {
+Result<void> check_save(const Run& run, const Ring& ring, const OwnDisk& disk, const Batch& batch) {
   // These planted bugs are there to test the simulator's checkers, and must get past this one.
-  if (core.bug(PlantedBug::kAdoptPeersRow) || core.bug(PlantedBug::kReclaimYoung)) return {};
+  if (run.bug(PlantedBug::kAdoptPeersRow) || run.bug(PlantedBug::kReclaimYoung)) return {};
   for (const auto& [key, row] : batch.rows) {
-    if (auto ok = check_saved_row(core, key, row); !ok) return ok;
+    if (auto ok = check_saved_row(disk, key, row); !ok) return ok;
   }
   for (const auto& key : batch.erase_rows) {
-    if (auto ok = check_erased_row(core, key); !ok) return ok;
+    if (auto ok = check_erased_row(ring, disk, key); !ok) return ok;
   }
-  return check_erased_blocks(core, batch.erase_blocks);
+  return check_erased_blocks(run, ring, disk, batch.erase_blocks);
 }
 
 }  // namespace kinfs::cluster

@@ -1,4 +1,4 @@
-// The last look at a batch before it goes to the disk. Core::save takes it for each batch, in release builds too.
+// The last look at a batch before it goes to the disk. Effects::save takes it for each batch, in release builds too.
 //
 // The checks do not ask why a part saves or erases, so they also catch a mistake in that part. Invariants:
 //  1. A row forgets nothing: its new context includes the stored one. So a version goes only if it was superseded.
@@ -10,14 +10,14 @@
 // The first two hold for the merge of any two states, so no message and no stored row can break them. The store checks
 // that each row is well-formed (check_batch).
 //
-// Cost: no read for a row that came from Core::row_for_round, and the look-up of a key for a block.
+// Cost: no read for a row that came from OwnDisk::row_for_round, and the look-up of a key for a block.
 #pragma once
 
-#include "cluster/core/core.h"
+#include "cluster/core/disk/own_disk.h"
 
 namespace kinfs::cluster {
 
 /// Fails with kInternal if `batch` breaks an invariant, and with the store's error if a check cannot read.
-Result<void> check_save(const Core& core, const Batch& batch);
+Result<void> check_save(const Run& run, const Ring& ring, const OwnDisk& disk, const Batch& batch);
 
 }  // namespace kinfs::cluster

@@ -3,7 +3,6 @@
 #include <algorithm>
 #include <utility>
 
-#include "cluster/core/core.h"
 #include "storage/model/record_codec.h"
 #include "storage/model/without_event.h"
 
@@ -39,17 +38,17 @@ void for_each_row(const Body& body, const Body* asked, Take take) {
 
 }  // namespace
 
-std::uint64_t GuardRows::own_run() const { return read_be64(bytes_view(md5(core_.config.run))) | 1; }
+std::uint64_t GuardRows::own_run() const { return read_be64(bytes_view(md5(run_.config.run))) | 1; }
 
 std::uint64_t GuardRows::tag_of(const RowKey& key) {
   if (const auto known = tags_.find(key); known != tags_.end()) return known->second;
-  const auto row = core_.store.get(key);  // a save of this round may still fail
+  const auto row = disk_.store.get(key);  // a save of this round may still fail
   if (!row) return 0;
   std::uint64_t tag = 0;
   if (!row->empty())
     tag = read_be64(bytes_view(short_sha256(row_key_bytes(key).append(bytes_view(row->fingerprint()))))) | 1;
   if (tags_.size() >= kMostGuardTags) tags_.clear();
-  if (!core_.may_change(key)) tags_.emplace(key, tag);
+  if (!disk_.may_change(key)) tags_.emplace(key, tag);
   return tag;
 }
 
@@ -58,12 +57,12 @@ void GuardRows::add_to(Message& message, const Body* asked) {
     message.guards.taken = *std::exchange(peer->second.owed, std::nullopt);
     message.guards.run = own_run();
   }
-  auto* rule = core_.withholding.rule();
+  auto* rule = backlog_.withholding.rule();
   if (rule == nullptr) return;
   std::map<RowKey, std::optional<CausalContext>> guards;  // with the context that they have in the body
   for_each_row(message.body, asked, [&](const RowKey& key, const Row& row) {
-    core_.openings.add_to(message, key, row);
-    if (row.versions.empty() || core_.bug(PlantedBug::kSendUnguarded)) return;
+    openings.add_to(message, key, row);
+    if (row.versions.empty() || run_.bug(PlantedBug::kSendUnguarded)) return;
     for (auto& guard : rule->guards_of(key, row, /*with_names=*/true)) guards.try_emplace(std::move(guard));
   });
   if (guards.empty()) return;
@@ -84,24 +83,24 @@ void GuardRows::add_guard(const RowKey& key, const CausalContext* in_body, Messa
     return;
   }
   // A journal sends its own entries ahead, and nothing else may bring them to a near host.
-  const bool is_news = core_.has_news() && core_.store.has_hint(kJournal, key);
-  const bool is_left_to_journal = is_one_of<HandOver>(message.body) || !core_.placement.head().roams(message.to);
-  if (core_.withholding.covers(key) || (is_news && is_left_to_journal)) return;
-  auto row = core_.store.get(key);
+  const bool is_news = backlog_.has_news() && disk_.store.has_hint(kJournal, key);
+  const bool is_left_to_journal = is_one_of<HandOver>(message.body) || !ring_.placement.head().roams(message.to);
+  if (backlog_.withholding.covers(key) || (is_news && is_left_to_journal)) return;
+  auto row = disk_.store.get(key);
   const auto is_in_body = [in_body](const Version& one) { return in_body != nullptr && in_body->has_seen(one); };
   if (!row || std::ranges::all_of(row->versions, is_in_body)) return;
   if (bytes > kMostGuardBytes) {
     note.assumed_run = kNoRun;  // the receiver takes the other guards, and refuses the rows
     return;
   }
-  for (const auto& event : is_news ? core_.withholding.rule()->openings_in(key, *row) : std::vector<EventId>())
+  for (const auto& event : is_news ? backlog_.withholding.rule()->openings_in(key, *row) : std::vector<EventId>())
     row->context = without_event(row->context, event);
-  core_.openings.add_to(message, key, *row);
+  openings.add_to(message, key, *row);
   bytes += scan_weight(key.sort_key, *row);
   note.rows.push_back({key, std::move(*row), tag, is_news});
 }
 
-bool GuardRows::take(Message& message) {
+Batch GuardRows::take(Message& message) {
   auto& note = message.guards;
   if (note.run != 0) {
     auto& peer = peers_[message.from];
@@ -109,17 +108,17 @@ bool GuardRows::take(Message& message) {
     peer.has.insert(note.taken.begin(), note.taken.end());
   }
   Batch batch;
-  const auto is_stolen = [this](const Version& one) { return core_.bans.has(one.dot.node); };
+  const auto is_stolen = [this](const Version& one) { return ring_.bans.has(one.dot.node); };
   for (auto& guard : note.rows) {
     const auto shard = shard_of(guard.key.volume, guard.key.partition_key);
-    const auto stored = core_.row_for_round(guard.key);
-    if (!stored || !core_.keeps(ItemKind::kRow, shard) ||
+    const auto stored = disk_.row_for_round(guard.key);
+    if (!stored || !ring_.keeps(ItemKind::kRow, shard) ||
         (guard.is_news && std::ranges::any_of(guard.row.versions, is_stolen))) {
       guard.tag = 0;
       continue;
     }
-    core_.observe(guard.row);
-    auto merged = merge(FlooredRow{*stored, core_.floor(shard)}, FlooredRow{guard.row, {}}, core_.dots.dates());
+    disk_.observe(guard.row);
+    auto merged = merge(FlooredRow{*stored, disk_.floor(shard)}, FlooredRow{guard.row, {}}, disk_.dots.dates());
     if (merged == *stored) continue;
     if (guard.is_news && guard.row.has_blocks()) {  // the journal brings it, after its blocks
       guard.tag = 0;
@@ -128,18 +127,15 @@ bool GuardRows::take(Message& message) {
     }
     batch.rows.emplace_back(guard.key, std::move(merged));
     if (!guard.is_news) continue;
-    core_.begin_hints_of_put();
-    core_.keep_hint(batch, kJournal, guard.key);
+    backlog_.begin_hints_of_put();
+    backlog_.keep_hint(batch, kJournal, guard.key);
   }
   if (batch.empty()) {
     conclude(message, std::nullopt);
-    return true;
+  } else {
+    waiting_ = Waiting{std::move(message), std::nullopt};
   }
-  waiting_ = Waiting{std::move(message), std::nullopt};
-  const auto origin = core_.new_id();
-  core_.on_save_failure(origin, [this](const Error& error) { waiting_.value().failure = error; });
-  core_.save(origin, std::move(batch));
-  return false;
+  return batch;
 }
 
 Message GuardRows::release() {
@@ -160,9 +156,9 @@ void GuardRows::conclude(const Message& message, std::optional<Error> failure) {
   if (lacks_some && !failure)
     failure = Error{Errc::kBusy, "the rights of a folder have not reached this host yet; try again in a moment"};
   obstacle_ = std::move(failure);
-  obstacle_round_ = core_.round();
+  obstacle_round_ = run_.round();
 }
 
-std::optional<Error> GuardRows::obstacle() const { return obstacle_round_ == core_.round() ? obstacle_ : std::nullopt; }
+std::optional<Error> GuardRows::obstacle() const { return obstacle_round_ == run_.round() ? obstacle_ : std::nullopt; }
 
 }  // namespace kinfs::cluster

@@ -17,21 +17,27 @@
 #include <set>
 #include <vector>
 
-#include "cluster/core/message.h"
+#include "cluster/core/guards/unchecked_openings.h"
 
 namespace kinfs::cluster {
 
-class Core;
-
-class GuardRows {
+class GuardRows : Uses<const Run, const Ring, OwnDisk, Backlog> {
  public:
-  explicit GuardRows(Core& core) : core_(core) {}
+  template <class Self>
+  struct Ref {
+    Self& guards_;
+  };
+  explicit GuardRows(Uses shared) : Uses(shared) {}
+
+  UncheckedOpenings openings{{run_, ring_, disk_, backlog_}};
+
   /// Fills Message::guards. `asked` is the question that a reply with rows answers, and null for other messages.
   void add_to(Message& message, const Body* asked);
-  /// Saves the guards of `message`. Returns true if it can be served in this round; otherwise release() returns it.
-  bool take(Message& message);
+  /// Returns the guards of `message` that must be saved first. Unless there are none, keeps `message` until release().
+  Batch take(Message& message);
+  void save_failed(const Error& error) { waiting_.value().failure = error; }
   bool has_message() const { return waiting_.has_value(); }
-  /// Call it in a new round, after the effects of take() have been carried out.
+  /// Call it in a new round, after the save of that batch has been carried out.
   Message release();
   /// Why this round must save no live rows; nullopt if it may.
   std::optional<Error> obstacle() const;
@@ -55,7 +61,6 @@ class GuardRows {
   void add_guard(const RowKey& key, const CausalContext* in_body, Message& message, std::size_t& bytes);
   void conclude(const Message& message, std::optional<Error> failure);
 
-  Core& core_;
   std::map<RowKey, std::uint64_t> tags_;  // a cache; 0: there is no such row to send
   std::map<NodeId, Peer> peers_;
   std::optional<Waiting> waiting_;

@@ -2,8 +2,6 @@
 
 #include <algorithm>
 
-#include "cluster/core/core.h"
-
 namespace kinfs::cluster {
 namespace {
 
@@ -26,7 +24,7 @@ bool may_bring_rows(const Body& body) {
 
 void UncheckedOpenings::start() {
   constexpr std::size_t kWord = sizeof(std::uint64_t);
-  for (const auto& key : core_.withholding.rule()->stored_keys(kOpeningPrefix)) {
+  for (const auto& key : backlog_.withholding.rule()->stored_keys(kOpeningPrefix)) {
     const auto rest = ByteView(key).substr(kOpeningPrefix.size());
     if (rest.size() < 3 * kWord) continue;
     const EventId event{ClientId{read_be64(rest)}, read_be64(rest.substr(kWord)), read_be64(rest.substr(2 * kWord))};
@@ -35,8 +33,8 @@ void UncheckedOpenings::start() {
 }
 
 void UncheckedOpenings::add(OpeningId opening, Entry entry) {
-  entry.listed_ms = core_.now.mono_ms;
-  entry.source = entry.is_own ? core_.config.self : source_;
+  entry.listed_ms = run_.now.mono_ms;
+  entry.source = entry.is_own ? run_.config.self : source_;
   const auto [listed, is_new] = entries_.try_emplace(std::move(opening), std::move(entry));
   listed_ += is_new ? 1 : 0;
   early_ += is_new && listed->second.is_early ? 1 : 0;
@@ -44,23 +42,23 @@ void UncheckedOpenings::add(OpeningId opening, Entry entry) {
 
 /// Whether a read quorum may lack writes of this host, as `node` or the hosts in reach would notice.
 bool UncheckedOpenings::is_ahead_of(NodeId node) const {
-  if (core_.roams()) return false;  // its journal holds openings back
-  auto lacking = core_.store.hint_targets();
+  if (ring_.roams()) return false;  // its journal holds openings back
+  auto lacking = disk_.store.hint_targets();
   if (contains(lacking, kJournal)) return true;
-  const auto& layout = core_.placement.head();
+  const auto& layout = ring_.placement.head();
   std::erase_if(lacking, [&](NodeId host) {
     const bool votes = layout.splits_rows() ? layout.owns(host, file_shard(0)) : !layout.roams(host);
-    return !votes || !core_.placement.hosts().contains(host) ||
-           core_.store.hints(host, 0, 1).value_or(std::vector<Hint>(1)).empty();
+    return !votes || !ring_.placement.hosts().contains(host) ||
+           disk_.store.hints(host, 0, 1).value_or(std::vector<Hint>(1)).empty();
   });
-  return lacking.size() >= core_.placement.read_quorum() && std::ranges::any_of(lacking, [&](NodeId host) {
-           return host == node || core_.peers.healthy(host) || layout.roams(node);
+  return lacking.size() >= ring_.placement.read_quorum() && std::ranges::any_of(lacking, [&](NodeId host) {
+           return host == node || ring_.peers.healthy(host) || layout.roams(node);
          });
 }
 
 void UncheckedOpenings::add_to(Message& message, const RowKey& key, const Row& row) const {
-  auto events = core_.withholding.rule()->openings_in(key, row);
-  if (events.empty() || core_.bug(PlantedBug::kOpenByQuorum)) return;
+  auto events = backlog_.withholding.rule()->openings_in(key, row);
+  if (events.empty() || run_.bug(PlantedBug::kOpenByQuorum)) return;
   if (!is_ahead_of(message.to)) events = hidden_in(key, row, /*is_by_quorum=*/true);
   message.guards.early.insert(message.guards.early.end(), events.begin(), events.end());
 }
@@ -68,20 +66,20 @@ void UncheckedOpenings::add_to(Message& message, const RowKey& key, const Row& r
 void UncheckedOpenings::heard(const Message& message) {
   if (!may_bring_rows(message.body)) return;
   source_ = message.from;
-  if (core_.now.mono_ms >= forget_ms_) called_early_.clear();
+  if (run_.now.mono_ms >= forget_ms_) called_early_.clear();
   if (message.guards.early.empty()) return;
   called_early_.insert(message.guards.early.begin(), message.guards.early.end());
-  forget_ms_ = core_.now.mono_ms + kEarlyMs;
+  forget_ms_ = run_.now.mono_ms + kEarlyMs;
 }
 
 void UncheckedOpenings::list(Batch& batch, bool is_put) {
-  const auto* rule = core_.withholding.rule();
+  const auto* rule = backlog_.withholding.rule();
   // Otherwise no comparison could ever end the wait.
-  if (rule == nullptr || core_.config.compare_interval_ms == 0 || core_.bug(PlantedBug::kOpenUnchecked)) return;
+  if (rule == nullptr || run_.config.compare_interval_ms == 0 || run_.bug(PlantedBug::kOpenUnchecked)) return;
   for (const auto& [key, row] : batch.rows) {
     const auto events = rule->openings_in(key, row);
-    if (events.empty() || !core_.placement.head().has_files_everywhere() || (is_put && core_.roams())) continue;
-    const auto before = core_.row(key).value_or(Row()).context;
+    if (events.empty() || !ring_.placement.head().has_files_everywhere() || (is_put && ring_.roams())) continue;
+    const auto before = disk_.row(key).value_or(Row()).context;
     for (const auto& event : events) {
       if (before.covers(event) || !row.context.covers(event)) continue;
       if (!is_put) batch.put_past.emplace_back(key_of_entry({key.partition_key, event}), Bytes());
@@ -92,7 +90,7 @@ void UncheckedOpenings::list(Batch& batch, bool is_put) {
 
 std::vector<EventId> UncheckedOpenings::hidden_in(const RowKey& key, const Row& row, bool is_by_quorum) const {
   if (is_by_quorum ? early_ == 0 : entries_.empty()) return {};
-  auto out = core_.withholding.rule()->openings_in(key, row);
+  auto out = backlog_.withholding.rule()->openings_in(key, row);
   std::erase_if(out, [&](const EventId& event) {
     const auto entry = entries_.find({key.partition_key, event});
     return entry == entries_.end() || entry->second.is_own || (is_by_quorum && !entry->second.is_early);
@@ -102,20 +100,19 @@ std::vector<EventId> UncheckedOpenings::hidden_in(const RowKey& key, const Row& 
 
 void UncheckedOpenings::add_witness(const OpeningId& opening, NodeId node) {
   const auto entry = entries_.find(opening);
-  if (entry != entries_.end()) entry->second.witnesses.try_emplace(node, core_.now.mono_ms);
+  if (entry != entries_.end()) entry->second.witnesses.try_emplace(node, run_.now.mono_ms);
 }
 
-/// If the save fails, the next start checks them again.
-void UncheckedOpenings::drop(const std::vector<OpeningId>& checked) {
+Batch UncheckedOpenings::drop(const std::vector<OpeningId>& checked) {
   Batch batch;
   for (const auto& opening : checked) {
     const auto entry = entries_.extract(opening);
     if (!entry || entry.mapped().is_own) continue;
     early_ -= entry.mapped().is_early ? 1 : 0;
     batch.drop_past.push_back(key_of_entry(opening));
-    core_.note_change({kVolumeHome, opening.partition_key, {}});
+    disk_.changes.note_change({kVolumeHome, opening.partition_key, {}});
   }
-  core_.save(core_.new_id(), std::move(batch));
+  return batch;
 }
 
 }  // namespace kinfs::cluster

@@ -18,13 +18,11 @@
 #include <utility>
 #include <vector>
 
-#include "cluster/core/message.h"
+#include "cluster/core/backlog/backlog.h"
 
 namespace kinfs::cluster {
 
-class Core;
-
-class UncheckedOpenings {
+class UncheckedOpenings : Uses<const Run, const Ring, OwnDisk, const Backlog> {
  public:
   struct Entry {
     std::int64_t listed_ms = 0;
@@ -35,7 +33,7 @@ class UncheckedOpenings {
   };
   using Entries = std::map<OpeningId, Entry>;
 
-  explicit UncheckedOpenings(Core& core) : core_(core) {}
+  explicit UncheckedOpenings(Uses shared) : Uses(shared) {}
   /// Reads the list. Call it once the node has its WaitingRule.
   void start();
   /// Adds to GuardNote::early, for a row that the message has.
@@ -50,14 +48,13 @@ class UncheckedOpenings {
   /// Counts the entries that were ever listed.
   std::uint64_t listed() const { return listed_; }
   void add_witness(const OpeningId& opening, NodeId node);
-  /// Takes these off the list, and tells the mounts.
-  void drop(const std::vector<OpeningId>& checked);
+  /// Takes these off the list, and tells the mounts. If the batch is not saved, the next start checks them again.
+  Batch drop(const std::vector<OpeningId>& checked);
 
  private:
   void add(OpeningId opening, Entry entry);
   bool is_ahead_of(NodeId node) const;
 
-  Core& core_;
   Entries entries_;
   std::uint64_t listed_ = 0;
   std::size_t early_ = 0;

@@ -14,7 +14,7 @@
 // what they miss, as owners are, but no write and no read waits for them.
 //
 // By that rule hosts may *roam*, too. A roaming host is no part of the ring. It keeps all rows, and all blocks that it
-// has room for, and serves its own clients from them (Core::works_alone). The others are *near hosts*. If all hosts
+// has room for, and serves its own clients from them (OwnDisk::works_alone). The others are *near hosts*. If all hosts
 // were to roam, all are near.
 //
 // Larger clusters go by the rule kFilesEverywhere. Each host keeps all rows of files (model/shard.h), and the same N

@@ -13,48 +13,48 @@ constexpr std::size_t kMostChanges = 65'536;
 }  // namespace
 
 bool ChangeFeed::works_alone() const {
-  return core_.placement.reading().roams(core_.config.self) && core_.roams() && !core_.dots.lacks_any();
+  return ring_.placement.reading().roams(run_.config.self) && ring_.roams() && !disk_.dots.lacks_any();
 }
 
 bool ChangeFeed::is_sole(const Mount& mount) const {
   return works_alone() && std::ranges::all_of(mounts_, [&](const auto& entry) {
            const auto& other = entry.second;
-           return &other == &mount || (!other.waiting && core_.now.mono_ms - other.asked_ms >= kMountGoneMs);
+           return &other == &mount || (!other.waiting && run_.now.mono_ms - other.asked_ms >= kMountGoneMs);
          });
 }
 
 /// The longest lease that a mount can get now. A change of members waits for the end of all leases.
 std::int64_t ChangeFeed::lease_ms() const {
   if (!works_alone()) return holder_.current_for_ms();
-  return core_.placement.history().changing() ? 0 : kReadLeaseMs;
+  return ring_.placement.history().changing() ? 0 : kReadLeaseMs;
 }
 
 void ChangeFeed::answer(Mount& mount, Changes changes) {
-  if (mount.waiting) core_.answer(core_.new_id(), *mount.waiting, std::move(changes));
+  if (mount.waiting) net_.answer(run_.new_id(), *mount.waiting, std::move(changes));
   mount.waiting.reset();
-  mount.asked_ms = core_.now.mono_ms;
+  mount.asked_ms = run_.now.mono_ms;
 }
 
 void ChangeFeed::begin_anew(Mount& mount) {
-  mount.before = std::max(mount.last() + 1, core_.new_id());
+  mount.before = std::max(mount.last() + 1, run_.new_id());
   mount.changes.clear();
   mount.has_gap = true;
 }
 
 void ChangeFeed::ask(const Asker& asker, const ChangesRequest& request) {
-  core_.set_has_followers(this, true);
+  disk_.changes.set_has_followers(this, true);
   auto& mount = mounts_[request.client];
   answer(mount, {});  // to a question over a connection that broke
   mount.waiting = asker;
-  mount.asked_real_ms = core_.now.real_ms();
-  const bool sees_all = core_.roams() || core_.placement.head().has_files_everywhere();
-  mount.wants_lease = core_.config.leases && sees_all ? std::optional(request.wants_lease) : std::nullopt;
+  mount.asked_real_ms = run_.now.real_ms();
+  const bool sees_all = ring_.roams() || ring_.placement.head().has_files_everywhere();
+  mount.wants_lease = run_.config.leases && sees_all ? std::optional(request.wants_lease) : std::nullopt;
   if (mount.wants_lease == true) holder_.want();
   // A mount that is denied a new lease still trusts its old one.
   if (!request.wants_lease) mount.leased_until_ms = 0;
   if (mount.before == 0 || request.after < mount.before || request.after > mount.last()) {
     begin_anew(mount);
-    mount.has_gap = request.after == 0 || !core_.bug(PlantedBug::kHideGap);
+    mount.has_gap = request.after == 0 || !run_.bug(PlantedBug::kHideGap);
     return;
   }
   mount.changes.erase(mount.changes.begin(),
@@ -63,7 +63,7 @@ void ChangeFeed::ask(const Asker& asker, const ChangesRequest& request) {
 }
 
 void ChangeFeed::collect() {
-  for (const auto& change : core_.take_changed()) {
+  for (const auto& change : disk_.changes.take_changed()) {
     for (auto& [client, mount] : mounts_) {
       if (client != change.writer) mount.changes.push_back(change.key);
       if (mount.changes.size() > kMostChanges) begin_anew(mount);
@@ -78,9 +78,9 @@ void ChangeFeed::go_on() {
   }
   std::erase_if(mounts_, [this](const auto& entry) {
     const auto& mount = entry.second;
-    return !mount.waiting && core_.now.mono_ms - mount.asked_ms > (mount.has_gap ? kMountGoneMs : kMountForgottenMs);
+    return !mount.waiting && run_.now.mono_ms - mount.asked_ms > (mount.has_gap ? kMountGoneMs : kMountForgottenMs);
   });
-  core_.set_has_followers(this, !mounts_.empty());
+  disk_.changes.set_has_followers(this, !mounts_.empty());
 }
 
 void ChangeFeed::go_on(Mount& mount) {
@@ -92,18 +92,18 @@ void ChangeFeed::go_on(Mount& mount) {
   const auto count = std::min(mount.changes.size(), kMaxChangedRows);
   const bool wants = !mount.is_sole && mount.wants_lease == true;
   const auto for_ms = wants && count == mount.changes.size() ? lease_ms() : 0;
-  const auto until_ms = for_ms == 0 ? 0 : core_.now.real_ms() + for_ms;
+  const auto until_ms = for_ms == 0 ? 0 : run_.now.real_ms() + for_ms;
   const bool has_news =
       count > 0 || mount.has_gap || was_sole != mount.is_sole || until_ms >= mount.leased_until_ms + kReadRenewalMs / 2;
   if (!has_news && (wants || mount.is_sole)) {
     const auto most_ms =
         std::min(wants ? kLeaseWaitMs : kMostWaitMs, (mount.waiting->deadline_ms - mount.asked_ms) / 2);
-    if (core_.now.mono_ms < mount.asked_ms + most_ms) return core_.rest.tick_by(mount.asked_ms + most_ms);
+    if (run_.now.mono_ms < mount.asked_ms + most_ms) return run_.rest.tick_by(mount.asked_ms + most_ms);
   }
   Changes out{mount.before + count, std::exchange(mount.has_gap, false)};
   for (std::size_t i = 0; i < count; ++i)
     out.rows.emplace_back(mount.changes[i].partition_key, mount.changes[i].sort_key);
-  if (core_.bug(PlantedBug::kHideChanges) && count > 1) out.rows.pop_back();
+  if (run_.bug(PlantedBug::kHideChanges) && count > 1) out.rows.pop_back();
   if (!mount.is_sole) out.lease_ms = static_cast<std::uint32_t>(for_ms == 0 ? 0 : until_ms - mount.asked_real_ms);
   mount.leased_until_ms = std::max(mount.leased_until_ms, until_ms);
   answer(mount, std::move(out));

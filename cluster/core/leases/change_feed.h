@@ -20,17 +20,17 @@
 #include <utility>
 #include <vector>
 
-#include "cluster/core/core.h"
 #include "cluster/core/leases/lease_holder.h"
+#include "cluster/core/network/network.h"
 
 namespace kinfs::cluster {
 
-class ChangeFeed {
+class ChangeFeed : Uses<Run, const Ring, OwnDisk, Network> {
  public:
   /// Mounts, each with the number of a change.
   using Marks = std::vector<std::pair<ClientId, std::uint64_t>>;
 
-  ChangeFeed(Core& core, LeaseHolder& holder) : core_(core), holder_(holder) {}
+  ChangeFeed(Uses shared, LeaseHolder& holder) : Uses(shared), holder_(holder) {}
   /// Takes a question, which go_on() answers.
   void ask(const Asker& asker, const ChangesRequest& request);
   /// Answers the waiting mounts for which there is a reason. Call it after each input, once its saves are carried out.
@@ -56,7 +56,7 @@ class ChangeFeed {
     std::uint64_t before = 0;    // the number before the first of them
     std::uint64_t last() const { return before + changes.size(); }
   };
-  bool has_lease(const Mount& mount) const { return core_.now.real_ms() < mount.leased_until_ms; }
+  bool has_lease(const Mount& mount) const { return run_.now.real_ms() < mount.leased_until_ms; }
   bool works_alone() const;
   bool is_sole(const Mount& mount) const;
   std::int64_t lease_ms() const;
@@ -65,7 +65,6 @@ class ChangeFeed {
   void go_on(Mount& mount);
   void answer(Mount& mount, Changes changes);
 
-  Core& core_;
   LeaseHolder& holder_;
   std::map<ClientId, Mount> mounts_;
 };

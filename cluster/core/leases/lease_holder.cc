@@ -11,29 +11,29 @@ constexpr std::int64_t kLeaseRetryMs = 5000;  // after a failed save, or a pass 
 }  // namespace
 
 std::int64_t LeaseHolder::now_ms() const {
-  return core_.bug(PlantedBug::kLeaseWhileAsleep) ? core_.now.mono_ms : core_.now.real_ms();
+  return run_.bug(PlantedBug::kLeaseWhileAsleep) ? run_.now.mono_ms : run_.now.real_ms();
 }
 
 std::optional<std::vector<NodeId>> LeaseHolder::needed_circle() const {
-  if (!takes_part_in_leases(core_)) return std::nullopt;
-  const auto& placement = core_.placement;
+  if (!takes_part_in_leases(run_, ring_, disk_)) return std::nullopt;
+  const auto& placement = ring_.placement;
   const auto& head = placement.head();
   std::vector<NodeId> circle;
   std::size_t away = 0;
   for (const auto node : placement.hosts()) {
     const bool votes = head.splits_rows() ? head.owns(node, file_shard(0)) : !head.roams(node);
-    if (node == core_.config.self || !votes) continue;
-    if (!core_.peers.healthy(node)) {
+    if (node == run_.config.self || !votes) continue;
+    if (!ring_.peers.healthy(node)) {
       ++away;
       continue;
     }
-    if (!core_.peers.grants_leases(node)) return std::nullopt;
+    if (!ring_.peers.grants_leases(node)) return std::nullopt;
     circle.push_back(node);
   }
   // A read that would be degraded must say so.
   const bool is_enough =
       away < placement.write_quorum() && away + placement.read_quorum() <= placement.head().replicas();
-  if (!is_enough && !core_.bug(PlantedBug::kSmallCircle)) return std::nullopt;
+  if (!is_enough && !run_.bug(PlantedBug::kSmallCircle)) return std::nullopt;
   return circle;
 }
 
@@ -42,12 +42,12 @@ bool LeaseHolder::has_all_leases() const {
 }
 
 bool LeaseHolder::is_compared() const {
-  return core_.bug(PlantedBug::kSkipComparison) ||
+  return run_.bug(PlantedBug::kSkipComparison) ||
          std::ranges::all_of(leases_, [](const auto& entry) { return entry.second.is_compared; });
 }
 
 std::int64_t LeaseHolder::current_for_ms() const {
-  if (layout_ != core_.placement.head().id() || !has_all_leases() || !is_compared() || needed_circle() != circle_)
+  if (layout_ != ring_.placement.head().id() || !has_all_leases() || !is_compared() || needed_circle() != circle_)
     return 0;
   auto left_ms = kReadLeaseMs;
   for (const auto& [node, lease] : leases_) left_ms = std::min(left_ms, lease.until_ms - now_ms());
@@ -61,13 +61,13 @@ void LeaseHolder::want() {
 }
 
 void LeaseHolder::tick() {
-  if (now_ms() >= wanted_until_ms_ || !takes_part_in_leases(core_)) return;
-  core_.rest.attend(core_.now.mono_ms);
+  if (now_ms() >= wanted_until_ms_ || !takes_part_in_leases(run_, ring_, disk_)) return;
+  run_.rest.attend(run_.now.mono_ms);
   auto circle = needed_circle();
   if (!circle) return;
-  if (*circle != circle_ || layout_ != core_.placement.head().id()) {
+  if (*circle != circle_ || layout_ != ring_.placement.head().id()) {
     if (now_ms() < relied_on_until_ms_) return;
-    layout_ = core_.placement.head().id();
+    layout_ = ring_.placement.head().id();
     circle_ = std::move(*circle);
     questions_.cancel();
     leases_.clear();
@@ -76,20 +76,20 @@ void LeaseHolder::tick() {
   if (has_all_leases() && !is_compared() && sums_asked_ >= kQuickSums) compare_by_pass();
   if (now_ms() < next_question_ms_) return;
   next_question_ms_ = now_ms() + kReadRenewalMs;
-  if (!core_.store.usage().full) ask();  // each refused write would wait for the end of the lease
+  if (!disk_.store.usage().full) ask();  // each refused write would wait for the end of the lease
 }
 
 void LeaseHolder::ask() {
-  Question question{core_.new_id(), now_ms(), std::nullopt};
+  Question question{run_.new_id(), now_ms(), std::nullopt};
   if (has_all_leases() && !is_compared()) {
-    question.sum = sum_of_leased_rows(core_);
+    question.sum = sum_of_leased_rows(ring_, disk_);
     sums_asked_ = std::min(sums_asked_ + 1, kQuickSums);
   }
   next_question_ms_ = now_ms() + (question.sum && sums_asked_ < kQuickSums ? 0 : kReadRenewalMs);
   for (const auto& [node, lease] : leases_) {
-    core_.calls.ask(questions_, node, AskLease{circle_, question.sum && !lease.is_compared},
-                    {.id = question.id, .wait_ms = kReadLeaseMs, .outlasts_suspicion = true},
-                    std::bind_front(&LeaseHolder::granted, this, question));
+    net_.calls.ask(questions_, node, AskLease{circle_, question.sum && !lease.is_compared},
+                   {.id = question.id, .wait_ms = kReadLeaseMs, .outlasts_suspicion = true},
+                   std::bind_front(&LeaseHolder::granted, this, question));
   }
 }
 
@@ -97,10 +97,10 @@ void LeaseHolder::granted(const Question& question, const Response<LeaseGrant>& 
   auto& lease = leases_.at(got.from);
   if (!got || question.id <= lease.question) return;
   lease.question = question.id;
-  lease.until_ms = (core_.bug(PlantedBug::kLeaseFromAnswer) ? now_ms() : question.asked_ms) + kReadLeaseMs;
+  lease.until_ms = (run_.bug(PlantedBug::kLeaseFromAnswer) ? now_ms() : question.asked_ms) + kReadLeaseMs;
   if (std::exchange(lease.term, got->term) != got->term) compare_anew();
   if (question.id > compare_after_ && question.sum && got->sum && !lease.is_compared) {
-    lease.is_compared = got->sum == question.sum || got->sum == sum_of_leased_rows(core_);
+    lease.is_compared = got->sum == question.sum || got->sum == sum_of_leased_rows(ring_, disk_);
   }
   if (!has_all_leases()) return;
   relied_on_until_ms_ = now_ms() + kReadLeaseMs;
@@ -109,8 +109,8 @@ void LeaseHolder::granted(const Question& question, const Response<LeaseGrant>& 
 
 void LeaseHolder::compare_anew() {
   for (auto& [node, lease] : leases_) lease.is_compared = false;
-  compare_after_ = core_.last_id();
-  compare_from_ms_ = core_.now.mono_ms + 1;
+  compare_after_ = run_.last_id();
+  compare_from_ms_ = run_.now.mono_ms + 1;
   sums_asked_ = 0;
 }
 

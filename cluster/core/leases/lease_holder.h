@@ -29,9 +29,9 @@
 
 namespace kinfs::cluster {
 
-class LeaseHolder {
+class LeaseHolder : Uses<Run, const Ring, const OwnDisk, Network> {
  public:
-  LeaseHolder(Core& core, AntiEntropy& anti_entropy) : core_(core), anti_entropy_(anti_entropy) {}
+  LeaseHolder(Uses shared, AntiEntropy& anti_entropy) : Uses(shared), anti_entropy_(anti_entropy) {}
   void start() { relied_on_until_ms_ = now_ms() + kReadLeaseMs; }
   /// Takes and renews leases for the next second. Call it before anything has saved in this round, and tick() too.
   void want();
@@ -62,7 +62,6 @@ class LeaseHolder {
   void ask();
   void granted(const Question& question, const Response<LeaseGrant>& got);
 
-  Core& core_;
   AntiEntropy& anti_entropy_;
   LayoutId layout_;
   std::vector<NodeId> circle_;

@@ -3,7 +3,7 @@
 
 #include <cstdint>
 
-#include "cluster/core/core.h"
+#include "cluster/core/disk/own_disk.h"
 
 namespace kinfs::cluster {
 
@@ -14,24 +14,23 @@ inline constexpr std::int64_t kReadGrantMs = 880;
 inline constexpr std::int64_t kReadRenewalMs = 200;
 
 /// Whether a lease that is taken now covers the rows of `volume`.
-inline bool is_leased(const Core& core, VolumeId volume) {
-  return volume == kVolumeHome || !core.placement.head().splits_rows() || core.bug(PlantedBug::kLeaseKeys);
+inline bool is_leased(const Run& run, const Ring& ring, VolumeId volume) {
+  return volume == kVolumeHome || !ring.placement.head().splits_rows() || run.bug(PlantedBug::kLeaseKeys);
 }
 
 /// Whether this node can take part: it is a near host with all rows, and the members do not change. Without
 /// anti-entropy, reads by quorum are all that brings replicas together.
-inline bool takes_part_in_leases(const Core& core) {
-  const auto& head = core.placement.head();
-  return core.config.leases && core.config.compare_interval_ms != 0 &&
-         core.placement.hosts().contains(core.config.self) && !core.roams() && !core.placement.history().changing() &&
-         head.has_files_everywhere() && !core.dots.lacks_any();
+inline bool takes_part_in_leases(const Run& run, const Ring& ring, const OwnDisk& disk) {
+  const auto& head = ring.placement.head();
+  return run.config.leases && run.config.compare_interval_ms != 0 && ring.placement.hosts().contains(run.config.self) &&
+         !ring.roams() && !ring.placement.history().changing() && head.has_files_everywhere() && !disk.dots.lacks_any();
 }
 
 /// Returns one digest over all rows that a lease covers, without reading them.
-inline Digest128 sum_of_leased_rows(const Core& core) {
+inline Digest128 sum_of_leased_rows(const Ring& ring, const OwnDisk& disk) {
   ItemSum all;
-  for (const auto shard : core.placement.shards()) {
-    if (!is_key_shard(shard)) all.add(core.store.sum(ItemKind::kRow, shard).digest);
+  for (const auto shard : ring.placement.shards()) {
+    if (!is_key_shard(shard)) all.add(disk.store.sum(ItemKind::kRow, shard).digest);
   }
   return all.digest;
 }

@@ -13,7 +13,7 @@ constexpr std::int64_t kLongestLeasePauseMs = 300'000;
 }  // namespace
 
 void WriteGate::start() {
-  if (core_.config.leases && !core_.bug(PlantedBug::kForgetGrants)) unknown_until_ms_ = now_ms() + kReadGrantMs;
+  if (run_.config.leases && !run_.bug(PlantedBug::kForgetGrants)) unknown_until_ms_ = now_ms() + kReadGrantMs;
 }
 
 bool WriteGate::has_lease(NodeId holder) const {
@@ -27,30 +27,30 @@ bool WriteGate::has_leases() const {
 }
 
 void WriteGate::grant(const Message& message, const AskLease& ask) {
-  if (!takes_part_in_leases(core_) || message.layout != core_.placement.head().id()) return;
+  if (!takes_part_in_leases(run_, ring_, disk_) || message.layout != ring_.placement.head().id()) return;
   const auto holder = message.from;
-  if (!core_.placement.hosts().contains(holder)) return;
+  if (!ring_.placement.hosts().contains(holder)) return;
   release();  // a write that has outlasted a lease must not wait for the next one
   const bool is_behind = std::ranges::any_of(held_, [&](const Held& held) {
     return contains(held.holders, holder) && now_ms() - held.since_ms >= kReadRenewalMs;
   });
   auto& grant = grants_[holder];
-  const bool is_unfit = is_behind || now_ms() < grant.paused_until_ms || !core_.peers.healthy(holder);
-  if (is_unfit && !core_.bug(PlantedBug::kRenewForEver)) return;
+  const bool is_unfit = is_behind || now_ms() < grant.paused_until_ms || !ring_.peers.healthy(holder);
+  if (is_unfit && !run_.bug(PlantedBug::kRenewForEver)) return;
   if (has_lease(holder) && message.id <= grant.question) return;  // it may name a circle that the holder has left
-  const bool goes_on = has_lease(holder) || core_.bug(PlantedBug::kKeepTerm);
-  if (!goes_on || grant.circle != ask.circle) grant.term = core_.new_id();
+  const bool goes_on = has_lease(holder) || run_.bug(PlantedBug::kKeepTerm);
+  if (!goes_on || grant.circle != ask.circle) grant.term = run_.new_id();
   grant.question = message.id;
   grant.circle = ask.circle;
-  grant.covers_keys = is_leased(core_, kVolumeKv);
-  grant.until_ms = now_ms() + (core_.bug(PlantedBug::kNoLeaseMargin) ? kReadLeaseMs : kReadGrantMs);
+  grant.covers_keys = is_leased(run_, ring_, kVolumeKv);
+  grant.until_ms = now_ms() + (run_.bug(PlantedBug::kNoLeaseMargin) ? kReadLeaseMs : kReadGrantMs);
   LeaseGrant out{grant.term};
-  if (ask.with_sum) out.sum = sum_of_leased_rows(core_);
-  core_.send(core_.new_id(), holder, message.id, kReadLeaseMs, out);
+  if (ask.with_sum) out.sum = sum_of_leased_rows(ring_, disk_);
+  net_.send(run_.new_id(), holder, message.id, kReadLeaseMs, out);
 }
 
 bool WriteGate::holds(const Write& write, std::function<void()> then) {
-  Held held{write.origin, core_.round(), write.asked_as, 0, now_ms()};
+  Held held{write.origin, run_.round(), write.asked_as, 0, now_ms()};
   for (const auto& [holder, grant] : grants_) {
     if (!write.rows || !has_lease(holder) || contains(write.have, holder)) continue;
     if (write.from && (*write.from == holder || contains(grant.circle, *write.from))) continue;
@@ -61,15 +61,15 @@ bool WriteGate::holds(const Write& write, std::function<void()> then) {
     std::erase_if(held.rows, [](const RowsOfKey& rows) { return rows.volume != kVolumeHome; });
     if (held.rows.empty()) held.holders.clear();
   }
-  if (!core_.bug(PlantedBug::kConfirmBeforeMounts)) held.mounts = feed_.unconfirmed(write.writer);
+  if (!run_.bug(PlantedBug::kConfirmBeforeMounts)) held.mounts = feed_.unconfirmed(write.writer);
   if (held.holders.empty() && held.mounts.empty() && now_ms() >= unknown_until_ms_) return false;
-  held.copied_as = core_.new_id();
+  held.copied_as = run_.new_id();
   held.then = std::move(then);
   for (const auto holder : held.holders) {
     if (!contains(write.asked, holder)) send_copy(held, holder);
   }
   held_.push_back(std::move(held));
-  core_.tick_soon();
+  run_.tick_soon();
   return true;
 }
 
@@ -81,7 +81,7 @@ void WriteGate::send_copy(Held& held, NodeId to) {
                         .outlasts_suspicion = true,
                         .again_ms = kCopyAgainMs,
                         .backoff = 3};
-  core_.calls.ask(held.copies, to, HandOver{.writes = held.rows, .is_copy = true}, terms, [](const Outcome&) {});
+  net_.calls.ask(held.copies, to, HandOver{.writes = held.rows, .is_copy = true}, terms, [](const Outcome&) {});
 }
 
 void WriteGate::confirmed(std::uint64_t id, NodeId from) {
@@ -109,7 +109,7 @@ void WriteGate::charge(NodeId holder, std::int64_t since_ms) {
 }
 
 void WriteGate::save_failed(std::uint64_t origin) {
-  std::erase_if(held_, [&](const Held& held) { return held.origin == origin && held.round == core_.round(); });
+  std::erase_if(held_, [&](const Held& held) { return held.origin == origin && held.round == run_.round(); });
 }
 
 void WriteGate::release() {
@@ -120,7 +120,7 @@ void WriteGate::release() {
     }
     std::erase_if(it->holders, [this](NodeId holder) { return !has_lease(holder); });
     // The save of a write of this round may still fail.
-    const bool is_over = it->holders.empty() && !feed_.waits_for(it->mounts) && it->round != core_.round();
+    const bool is_over = it->holders.empty() && !feed_.waits_for(it->mounts) && it->round != run_.round();
     if (is_over) ready_.push_back(std::move(it->then));
     it = is_over ? held_.erase(it) : std::next(it);
   }

@@ -23,7 +23,7 @@
 
 namespace kinfs::cluster {
 
-class WriteGate {
+class WriteGate : Uses<Run, const Ring, const OwnDisk, Network> {
  public:
   /// A write that is ready to be answered or confirmed.
   struct Write {
@@ -37,7 +37,7 @@ class WriteGate {
     std::optional<ClientId> writer = {};
   };
 
-  WriteGate(Core& core, ChangeFeed& feed) : core_(core), feed_(feed) {}
+  WriteGate(Uses shared, ChangeFeed& feed) : Uses(shared), feed_(feed) {}
   void start();
   void grant(const Message& message, const AskLease& ask);
   /// Whether a lease that this node has granted, to a host or to a mount, may still last.
@@ -77,12 +77,11 @@ class WriteGate {
     std::function<void()> then;
     OpenCalls copies;
   };
-  std::int64_t now_ms() const { return core_.now.real_ms(); }
+  std::int64_t now_ms() const { return run_.now.real_ms(); }
   void send_copy(Held& held, NodeId to);
   void charge(NodeId holder, std::int64_t since_ms);
   void release();
 
-  Core& core_;
   ChangeFeed& feed_;
   std::map<NodeId, Grant> grants_;
   std::int64_t unknown_until_ms_ = 0;  // the end of the leases from before this start

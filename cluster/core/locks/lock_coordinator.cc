@@ -11,39 +11,39 @@ constexpr std::int64_t kRepeatLockCallMs = 200;
 }  // namespace
 
 void LockCoordinator::ask(const Asker& asker, LockCall call) {
-  const auto id = core_.new_id();
-  if (core_.roams()) return core_.answer(id, asker, LockResult{});
-  if (polls_.size() >= core_.config.max_under_way) {
-    return core_.answer(id, asker, Error{Errc::kBusy, "this host has too many lock calls under way; try again"});
+  const auto id = run_.new_id();
+  if (ring_.roams()) return net_.answer(id, asker, LockResult{});
+  if (polls_.size() >= run_.config.max_under_way) {
+    return net_.answer(id, asker, Error{Errc::kBusy, "this host has too many lock calls under way; try again"});
   }
-  if (core_.bug(PlantedBug::kJumpLockQueue)) call.awaited.clear();
+  if (run_.bug(PlantedBug::kJumpLockQueue)) call.awaited.clear();
   const auto partition = partition_of(call.volume, call.file_id);
-  auto majorities = core_.placement.write_quorums(partition);
+  auto majorities = ring_.placement.write_quorums(partition);
   for (auto& group : majorities) group.quorum = 0;
   raise_to_majority(majorities);
-  auto& poll = polls_[id] = {asker, call, core_.placement.owners(partition), std::move(majorities), core_.now.mono_ms};
+  auto& poll = polls_[id] = {asker, call, ring_.placement.owners(partition), std::move(majorities), run_.now.mono_ms};
   for (const auto owner : poll.owners) {
-    if (owner == core_.config.self) continue;
+    if (owner == run_.config.self) continue;
     // A call that waits for a range gets a second vote.
     const CallTerms terms{.id = id,
-                          .wait_ms = 2 * core_.timeout_ms(owner),
-                          .ttl_ms = core_.timeout_ms(owner),
+                          .wait_ms = 2 * ring_.timeout_ms(owner),
+                          .ttl_ms = ring_.timeout_ms(owner),
                           .outlasts_suspicion = true,
                           .hears_late = true,
                           .again_ms = kRepeatLockCallMs};
-    core_.calls.ask(poll.asked, owner, call, terms, [this, id](const Response<LockVote>& got) {
+    net_.calls.ask(poll.asked, owner, call, terms, [this, id](const Response<LockVote>& got) {
       if (got) voted(id, got.from, std::move(*got));
     });
   }
-  if (contains(poll.owners, core_.config.self)) vote(core_.config.self, id, call);
+  if (contains(poll.owners, run_.config.self)) vote(run_.config.self, id, call);
 }
 
 void LockCoordinator::vote(NodeId from, std::uint64_t id, const LockCall& call) {
   for (auto& ballot : voter_.vote(from, id, call)) {
-    if (ballot.to == core_.config.self) {
+    if (ballot.to == run_.config.self) {
       voted(ballot.id, ballot.to, std::move(ballot.vote));
     } else {
-      core_.send(core_.new_id(), ballot.to, ballot.id, core_.config.request_timeout_ms, std::move(ballot.vote));
+      net_.send(run_.new_id(), ballot.to, ballot.id, run_.config.request_timeout_ms, std::move(ballot.vote));
     }
   }
 }
@@ -59,24 +59,24 @@ void LockCoordinator::voted(std::uint64_t id, NodeId from, LockVote vote) {
 
 bool LockCoordinator::settle(Poll& poll) {
   using Verdict = LockResult::Verdict;
-  const auto age_ms = core_.now.mono_ms - poll.began_ms;
-  const bool is_final = std::ranges::none_of(poll.asked.peers(), [this](NodeId n) { return core_.peers.healthy(n); });
+  const auto age_ms = run_.now.mono_ms - poll.began_ms;
+  const bool is_final = std::ranges::none_of(poll.asked.peers(), [this](NodeId n) { return ring_.peers.healthy(n); });
   if (!poll.asker) return is_final;
   auto result = tally(poll.call.verb, poll.majorities, poll.votes, is_final);
-  if (core_.bug(PlantedBug::kLockByOneVote) && poll.votes.size() == 1 && !poll.votes.begin()->second.obstacle) {
+  if (run_.bug(PlantedBug::kLockByOneVote) && poll.votes.size() == 1 && !poll.votes.begin()->second.obstacle) {
     result = LockResult{Verdict::kGranted};
   }
   if (!result) return false;
   const bool is_free = result->verdict == Verdict::kGranted || result->verdict == Verdict::kAlone;
   if (!is_free && poll.call.verb == LockCall::Verb::kAwait && age_ms < kLockAwaitMs) return false;
-  core_.answer(core_.new_id(), *poll.asker, *result);
+  net_.answer(run_.new_id(), *poll.asker, *result);
   poll.asker.reset();
   return is_final;
 }
 
 void LockCoordinator::tick() {
   for (auto it = polls_.begin(); it != polls_.end();) it = settle(it->second) ? polls_.erase(it) : std::next(it);
-  if (!polls_.empty()) core_.tick_soon();
+  if (!polls_.empty()) run_.tick_soon();
 }
 
 }  // namespace kinfs::cluster

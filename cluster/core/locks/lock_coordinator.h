@@ -9,15 +9,15 @@
 #include <optional>
 #include <vector>
 
-#include "cluster/core/core.h"
 #include "cluster/core/locks/lock_voter.h"
 #include "cluster/core/locks/tally.h"
+#include "cluster/core/network/network.h"
 
 namespace kinfs::cluster {
 
-class LockCoordinator {
+class LockCoordinator : Uses<Run, const Ring, Network> {
  public:
-  LockCoordinator(Core& core, LockVoter& voter) : core_(core), voter_(voter) {}
+  LockCoordinator(Uses shared, LockVoter& voter) : Uses(shared), voter_(voter) {}
 
   /// Answers with a LockResult, or with kBusy if too many calls are under way.
   void ask(const Asker& asker, LockCall call);
@@ -40,7 +40,6 @@ class LockCoordinator {
   /// Answers if the votes allow it. Returns whether the poll is over.
   bool settle(Poll& poll);
 
-  Core& core_;
   LockVoter& voter_;
   std::map<std::uint64_t, Poll> polls_;  // by the id of their messages
 };

@@ -5,13 +5,13 @@
 namespace kinfs::cluster {
 
 void LockVoter::start(bool is_new) {
-  const bool is_sure = is_new || core_.bug(PlantedBug::kForgetLeases);
-  remembers_from_ms_ = core_.now.mono_ms + (is_sure ? 0 : kLockLeaseMs);
+  const bool is_sure = is_new || run_.bug(PlantedBug::kForgetLeases);
+  remembers_from_ms_ = run_.now.mono_ms + (is_sure ? 0 : kLockLeaseMs);
 }
 
 void LockVoter::note_layouts() {
-  const auto now_ms = core_.now.mono_ms;
-  const auto& active = core_.placement.active();
+  const auto now_ms = run_.now.mono_ms;
+  const auto& active = ring_.placement.active();
   for (const auto& [id, layout] : active) {
     if (id.number != 0) layouts_[id] = {layout, std::nullopt};  // number 0 only lists hosts to ask for the members
   }
@@ -23,10 +23,10 @@ void LockVoter::note_layouts() {
 }
 
 LockVote LockVoter::consent(const LockCall& call) const {
-  LockVote out{std::nullopt, core_.now.mono_ms >= remembers_from_ms_};
+  LockVote out{std::nullopt, run_.now.mono_ms >= remembers_from_ms_};
   const auto partition = partition_of(call.volume, call.file_id);
   for (const auto& [id, recent] : layouts_) {
-    if (recent.ended_ms && core_.bug(PlantedBug::kForgetLockOwners)) continue;
+    if (recent.ended_ms && run_.bug(PlantedBug::kForgetLockOwners)) continue;
     const auto owners = recent.layout->owners(partition);
     out.groups.emplace_back(owners.begin(), owners.end());
   }
@@ -34,7 +34,7 @@ LockVote LockVoter::consent(const LockCall& call) const {
 }
 
 std::vector<LockVoter::Ballot> LockVoter::vote(NodeId from, std::uint64_t id, const LockCall& call) {
-  const auto now_ms = core_.now.mono_ms;
+  const auto now_ms = run_.now.mono_ms;
   note_layouts();
   const auto free = consent(call);
   std::vector<Ballot> out{{from, id, free}};
@@ -50,7 +50,7 @@ std::vector<LockVoter::Ballot> LockVoter::vote(NodeId from, std::uint64_t id, co
 }
 
 void LockVoter::tick() {
-  const auto now_ms = core_.now.mono_ms;
+  const auto now_ms = run_.now.mono_ms;
   note_layouts();
   if (now_ms < next_sweep_ms_) return;
   next_sweep_ms_ = now_ms + Rest::kTickMs;

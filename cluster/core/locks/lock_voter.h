@@ -12,16 +12,16 @@
 #include <utility>
 #include <vector>
 
-#include "cluster/core/core.h"
 #include "cluster/core/locks/lease_table.h"
+#include "cluster/core/ring/ring.h"
 
 namespace kinfs::cluster {
 
 inline constexpr std::int64_t kLockAwaitMs = 500;  // see LockCall::Verb::kAwait
 
-class LockVoter {
+class LockVoter : Uses<const Run, const Ring> {
  public:
-  explicit LockVoter(Core& core) : core_(core) {}
+  explicit LockVoter(Uses shared) : Uses(shared) {}
   /// `is_new`: the node has never run on this disk, and so has forgotten no lease.
   void start(bool is_new);
 
@@ -47,7 +47,6 @@ class LockVoter {
   void note_layouts();
   LockVote consent(const LockCall& call) const;
 
-  Core& core_;
   LeaseTable leases_;
   std::map<std::pair<NodeId, std::uint64_t>, Waiting> waiting_;  // by asker and id
   std::map<LayoutId, RecentLayout> layouts_;                     // active within the last kLockLeaseMs

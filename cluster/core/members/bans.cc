@@ -29,20 +29,20 @@ std::set<NodeId> let_in_by(const LayoutHistory& history, NodeId host) {
 }  // namespace
 
 void BanKeeper::start(const NodeMeta& meta) {
-  if (core_.bug(PlantedBug::kForgetBans)) return;
+  if (run_.bug(PlantedBug::kForgetBans)) return;
   auto bans = meta.bans;
-  for (auto& [node, ban] : bans) ban.heard.insert(core_.config.self);
+  for (auto& [node, ban] : bans) ban.heard.insert(run_.config.self);
   (void)adopt(std::move(bans));
 }
 
 Result<NodeId> BanKeeper::find(const std::string& host) const {
   std::vector<std::string> described;
   NodeId found{};
-  for (const auto& m : core_.peers.members()) {
+  for (const auto& m : ring_.peers.members()) {
     if (m.name != host && id_in_hex(m.node) != host) continue;
     found = m.node;
-    const auto* part = core_.bans.has(m.node)                        ? "shut out already"
-                       : core_.placement.history().is_member(m.node) ? "a member"
+    const auto* part = ring_.bans.has(m.node)                        ? "shut out already"
+                       : ring_.placement.history().is_member(m.node) ? "a member"
                                                                      : "a former member";
     described.push_back(fmt::format("{} is {}", id_in_hex(m.node), part));
   }
@@ -55,44 +55,44 @@ Result<NodeId> BanKeeper::find(const std::string& host) const {
 
 void BanKeeper::ban(const Asker& asker, const std::string& host) {
   const auto node = find(host);
-  if (!node) return core_.answer(core_.new_id(), asker, node.error());
-  if (*node == core_.config.self) {
-    return core_.answer(core_.new_id(), asker,
-                        Error{Errc::kRefused, host + " is this host: report its theft on another member"});
+  if (!node) return net_.answer(run_.new_id(), asker, node.error());
+  if (*node == run_.config.self) {
+    return net_.answer(run_.new_id(), asker,
+                       Error{Errc::kRefused, host + " is this host: report its theft on another member"});
   }
   Ban ban;
-  for (const auto& [member, role] : core_.placement.history().head().roles) ban.known.insert(member);
-  auto next = core_.bans.all();
+  for (const auto& [member, role] : ring_.placement.history().head().roles) ban.known.insert(member);
+  auto next = ring_.bans.all();
   next.try_emplace(*node, std::move(ban));
   (void)adopt(std::move(next));
-  excuse_at_ms_ = core_.now.mono_ms;
+  excuse_at_ms_ = run_.now.mono_ms;
   save([this, asker](const std::optional<Error>& error) {
-    if (!error) return core_.answer(core_.new_id(), asker, membership_.admitted());
+    if (!error) return net_.answer(run_.new_id(), asker, membership_.admitted());
     const auto* what = "this host has shut it out, but could not save that yet, and goes on trying: ";
-    core_.answer(core_.new_id(), asker, Error{Errc::kTimeout, what + error->text});
+    net_.answer(run_.new_id(), asker, Error{Errc::kTimeout, what + error->text});
   });
 }
 
 void BanKeeper::heard(const Message& message) {
-  core_.own_bans(this).note(message);
-  if (core_.bug(PlantedBug::kGossipBans) && !std::holds_alternative<Gossip>(message.body)) return;
+  ring_.own_bans(this).note(message);
+  if (run_.bug(PlantedBug::kGossipBans) && !std::holds_alternative<Gossip>(message.body)) return;
   // A host that was removed as lost may be in the wrong hands, and must not shut the members out.
   if (membership_.known() && !membership_.shows_to(message.from)) return;
-  if (!message.bans.empty() && adopt(kinfs::merge(core_.bans.all(), message.bans))) save();
+  if (!message.bans.empty() && adopt(kinfs::merge(ring_.bans.all(), message.bans))) save();
 }
 
 void BanKeeper::look_at_layouts() {
-  if (!core_.bans.all().empty() && adopt(core_.bans.all())) save();
+  if (!ring_.bans.all().empty() && adopt(ring_.bans.all())) save();
 }
 
 Bans BanKeeper::with_accomplices(Bans bans) const {
-  if (core_.bug(PlantedBug::kTrustAccomplices)) return bans;
+  if (run_.bug(PlantedBug::kTrustAccomplices)) return bans;
   std::vector<NodeId> next;
   next.reserve(bans.size());
   for (const auto& [node, ban] : bans) next.push_back(node);
   while (!next.empty()) {
     const auto known = bans.at(next.back()).known;
-    const auto guests = let_in_by(core_.placement.history(), next.back());
+    const auto guests = let_in_by(ring_.placement.history(), next.back());
     next.pop_back();
     for (const auto node : guests) {
       if (!known.contains(node) && bans.try_emplace(node, Ban{known, {}}).second) next.push_back(node);
@@ -103,29 +103,29 @@ Bans BanKeeper::with_accomplices(Bans bans) const {
 
 bool BanKeeper::adopt(Bans next) {
   next = with_accomplices(std::move(next));
-  next.erase(core_.config.self);
-  if (next == core_.bans.all()) return false;
-  const bool has_more = next.size() > core_.bans.all().size();
-  core_.own_bans(this).set(std::move(next));
+  next.erase(run_.config.self);
+  if (next == ring_.bans.all()) return false;
+  const bool has_more = next.size() > ring_.bans.all().size();
+  ring_.own_bans(this).set(std::move(next));
   if (!has_more) return true;
-  core_.say_members();
+  effects_.say_members();
   tell_all();  // before the save, which may fail
   return true;
 }
 
 void BanKeeper::save(const std::function<void(std::optional<Error>)>& done) {
   save_at_ms_.reset();
-  auto saved = core_.bans.all();
+  auto saved = ring_.bans.all();
   bool is_news = false;
-  for (auto& [node, ban] : saved) is_news |= ban.heard.insert(core_.config.self).second;
-  const auto origin = core_.new_id();
-  core_.on_save_failure(origin, [this, done](const Error& error) {
-    save_at_ms_ = core_.now.mono_ms + kSaveAgainMs;
+  for (auto& [node, ban] : saved) is_news |= ban.heard.insert(run_.config.self).second;
+  const auto origin = run_.new_id();
+  effects_.on_save_failure(origin, [this, done](const Error& error) {
+    save_at_ms_ = run_.now.mono_ms + kSaveAgainMs;
     if (done) done(error);
   });
-  core_.save(origin, {.meta = core_.dots.with_bans(this, saved)});
-  core_.after_sync(origin, [this, saved = std::move(saved), is_news, done] {
-    core_.own_bans(this).set(kinfs::merge(core_.bans.all(), saved));
+  effects_.save(origin, {.meta = disk_.dots.with_bans(this, saved)});
+  effects_.after_sync(origin, [this, saved = std::move(saved), is_news, done] {
+    ring_.own_bans(this).set(kinfs::merge(ring_.bans.all(), saved));
     if (is_news) tell_all();
     if (done) done(std::nullopt);
     tick();
@@ -133,13 +133,13 @@ void BanKeeper::save(const std::function<void(std::optional<Error>)>& done) {
 }
 
 /// Gossip is answered, so this also fetches the layouts, and the word of the others that they have heard.
-void BanKeeper::tell_all() { membership_.tell_all(core_.new_id()); }
+void BanKeeper::tell_all() { membership_.tell_all(run_.new_id()); }
 
 std::optional<NodeId> BanKeeper::to_excuse() const {
-  const auto& roles = core_.placement.history().head().roles;
-  for (const auto& [node, ban] : core_.bans.all()) {
+  const auto& roles = ring_.placement.history().head().roles;
+  for (const auto& [node, ban] : ring_.bans.all()) {
     const auto role = roles.find(node);
-    if (role != roles.end() && role->second.part != Role::Part::kExcused && core_.placement.history().waits_for(node)) {
+    if (role != roles.end() && role->second.part != Role::Part::kExcused && ring_.placement.history().waits_for(node)) {
       return node;
     }
   }
@@ -147,30 +147,30 @@ std::optional<NodeId> BanKeeper::to_excuse() const {
 }
 
 void BanKeeper::tick() {
-  if (save_at_ms_ && core_.now.mono_ms >= *save_at_ms_) save();
-  const auto node = core_.config.members_grow ? to_excuse() : std::nullopt;
+  if (save_at_ms_ && run_.now.mono_ms >= *save_at_ms_) save();
+  const auto node = run_.config.members_grow ? to_excuse() : std::nullopt;
   if (!node) return excuse_at_ms_.reset();
   if (!excuse_at_ms_) {
-    const auto& hosts = core_.placement.hosts();
-    const auto turn = std::distance(hosts.begin(), hosts.lower_bound(core_.config.self));
-    excuse_at_ms_ = core_.now.mono_ms + kExcuseAfterMs + turn * kExcuseTurnMs;
+    const auto& hosts = ring_.placement.hosts();
+    const auto turn = std::distance(hosts.begin(), hosts.lower_bound(run_.config.self));
+    excuse_at_ms_ = run_.now.mono_ms + kExcuseAfterMs + turn * kExcuseTurnMs;
   }
-  if (core_.now.mono_ms >= *excuse_at_ms_) membership_.excuse(*node);
+  if (run_.now.mono_ms >= *excuse_at_ms_) membership_.excuse(*node);
 }
 
 std::vector<BanView> BanKeeper::view() const {
-  const auto& history = core_.placement.history();
-  const auto counts = [&](NodeId node) { return history.waits_for(node) && !core_.bans.has(node); };
+  const auto& history = ring_.placement.history();
+  const auto counts = [&](NodeId node) { return history.waits_for(node) && !ring_.bans.has(node); };
   std::vector<BanView> out;
-  for (const auto& [node, ban] : core_.bans.all()) {
+  for (const auto& [node, ban] : ring_.bans.all()) {
     auto& view = out.emplace_back();
     view.node = node;
-    for (const auto host : core_.placement.hosts()) {
+    for (const auto host : ring_.placement.hosts()) {
       if (!counts(host) || ban.heard.contains(host)) continue;
-      (core_.peers.format_of(host) != kFormat ? view.unable : view.not_heard).push_back(host);
+      (ring_.peers.format_of(host) != kFormat ? view.unable : view.not_heard).push_back(host);
     }
     for (const auto host : let_in_by(history, node)) {
-      if (counts(host) && host != core_.config.self) view.let_in.push_back(host);
+      if (counts(host) && host != run_.config.self) view.let_in.push_back(host);
     }
   }
   return out;

@@ -17,14 +17,14 @@
 #include <string>
 #include <vector>
 
-#include "cluster/core/core.h"
 #include "cluster/core/members/membership.h"
+#include "cluster/core/network/network.h"
 
 namespace kinfs::cluster {
 
-class BanKeeper {
+class BanKeeper : Uses<Run, Ring, OwnDisk, Effects, Network> {
  public:
-  BanKeeper(Core& core, Membership& membership) : core_(core), membership_(membership) {}
+  BanKeeper(Uses shared, Membership& membership) : Uses(shared), membership_(membership) {}
   /// Takes the bans from the record on disk. Call it after Membership::start.
   void start(const NodeMeta& meta);
   /// Bans the host with that name or id, which may be a former member. Answers with Admitted once the ban is on disk.
@@ -49,7 +49,6 @@ class BanKeeper {
   /// Returns a banned host that the layouts still count on.
   std::optional<NodeId> to_excuse() const;
 
-  Core& core_;
   Membership& membership_;
   std::optional<std::int64_t> save_at_ms_;    // after a save that failed
   std::optional<std::int64_t> excuse_at_ms_;  // while to_excuse() finds a host

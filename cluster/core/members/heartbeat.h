@@ -8,9 +8,9 @@
 #include <map>
 #include <utility>
 
-#include "cluster/core/core.h"
 #include "cluster/core/members/membership.h"
 #include "cluster/core/members/volume_table.h"
+#include "cluster/core/network/network.h"
 #include "cluster/core/upkeep/anti_entropy.h"
 #include "cluster/core/upkeep/contacts.h"
 #include "cluster/core/upkeep/horizon.h"
@@ -18,18 +18,18 @@
 
 namespace kinfs::cluster {
 
-class Heartbeat {
+class Heartbeat : Uses<Run, Ring, const OwnDisk, const Backlog, GuardRows, Network> {
  public:
-  Heartbeat(Core& core, Membership& membership, VolumeTable& volumes, Horizon& horizon, AntiEntropy& anti_entropy,
+  Heartbeat(Uses shared, Membership& membership, VolumeTable& volumes, Horizon& horizon, AntiEntropy& anti_entropy,
             Contacts& contacts, const TreeRefs& refs)
-      : core_(core),
+      : Uses(shared),
         membership_(membership),
         volumes_(volumes),
         horizon_(horizon),
         anti_entropy_(anti_entropy),
         contacts_(contacts),
         refs_(refs) {}
-  void start() { peers_.start(core_.now); }
+  void start() { peers_.start(run_.now); }
   void tick();
   /// Returns whether the sender has the format of this node. Else drop the message: that host counts as away.
   bool note_format(const Message& message);
@@ -46,14 +46,13 @@ class Heartbeat {
   Pong pong(NodeId to) const;
   Gossip gossip(bool reply) const;
 
-  Core& core_;
   Membership& membership_;
   VolumeTable& volumes_;
   Horizon& horizon_;
   AntiEntropy& anti_entropy_;
   Contacts& contacts_;
   const TreeRefs& refs_;
-  Peers& peers_ = core_.own_peers(this);
+  Peers& peers_ = ring_.own_peers(this);
   std::map<NodeId, std::int64_t> dates_again_ms_;  // when that peer may get the table of dates again
 };
 

@@ -26,23 +26,23 @@ Role::Part part_of(const LayoutHistory& history, NodeId node) {
 }  // namespace
 
 void Membership::start(NodeMeta& meta) {
-  const auto& config = core_.config;
-  started_ms_ = core_.now.mono_ms;
+  const auto& config = run_.config;
+  started_ms_ = run_.now.mono_ms;
   const auto first = [&](std::uint64_t number, const std::vector<Member>& members,
                          PlacementRule rule = PlacementRule::kRing) {
     if (!config.roaming.empty()) rule = std::max(rule, PlacementRule::kRowsEverywhere);
     rule = rule_for(members.size(), rule);
-    core_.adopt(this, LayoutHistory(first_layout(number, config.quorum.n, members, rule, config.roaming)), members);
+    set_layouts(LayoutHistory(first_layout(number, config.quorum.n, members, rule, config.roaming)), members);
   };
   if (!config.members_grow) return first(config.layout_number, config.members, config.rule);
   // The clock, which the configuration's incarnation comes from, may have been ahead at an earlier start.
   for (const auto& m : meta.members) {
     if (m.node != config.self) continue;
-    core_.own_peers(this).say_after(m.incarnation);
+    ring_.own_peers(this).say_after(m.incarnation);
     stored_incarnation_ = m.incarnation;
   }
   if (meta.layouts.base.id.number != 0) {
-    core_.adopt(this, LayoutHistory(meta.layouts), meta.members);
+    set_layouts(LayoutHistory(meta.layouts), meta.members);
   } else if (meta.layout_number > config.layout_number) {
     first(meta.layout_number, meta.members);
   } else if (config.layout_number != 0) {
@@ -50,9 +50,9 @@ void Membership::start(NodeMeta& meta) {
     first(config.layout_number, config.members, all_own_all ? kCommonRule : std::max(config.rule, kCommonRule));
   }
   begun_ = 1;
-  first_incarnation_ = core_.peers.own().incarnation;
+  first_incarnation_ = ring_.peers.own().incarnation;
   // The configuration describes this host best. It must be on disk before others are told.
-  if (known()) meta = core_.dots.with_members(this, history().layouts(), core_.peers.members());
+  if (known()) meta = disk_.dots.with_members(this, history().layouts(), ring_.peers.members());
 }
 
 void Membership::started() {
@@ -62,7 +62,7 @@ void Membership::started() {
 }
 
 std::string Membership::name_of(NodeId node) const {
-  for (const auto& member : core_.peers.members()) {
+  for (const auto& member : ring_.peers.members()) {
     if (member.node == node) return member.name;
   }
   return "a host that is not a member of this cluster";
@@ -70,14 +70,14 @@ std::string Membership::name_of(NodeId node) const {
 
 std::optional<Error> Membership::serves_nothing() const {
   if (known() && is_member()) return std::nullopt;
-  const auto part = known() ? part_of(history(), core_.config.self) : part_elsewhere_;
+  const auto part = known() ? part_of(history(), run_.config.self) : part_elsewhere_;
   if (!known() && part != Role::Part::kMember) {
     return refused(
         "this host left its cluster, or was taken for lost, and its data directory has been replaced since: " +
         std::string(kToReturn));
   }
   if (!known()) {
-    return Error{core_.now.mono_ms - started_ms_ < kFirstWordMs ? Errc::kBusy : Errc::kUnavailable,
+    return Error{run_.now.mono_ms - started_ms_ < kFirstWordMs ? Errc::kBusy : Errc::kUnavailable,
                  "this host has not yet heard from its cluster who the members are"};
   }
   if (part == Role::Part::kExcused) {
@@ -89,23 +89,23 @@ std::optional<Error> Membership::serves_nothing() const {
   return busy("this host is leaving its cluster, or has left it: use one of the other hosts");
 }
 
-bool Membership::is_excused() const { return part_of(history(), core_.config.self) == Role::Part::kExcused; }
+bool Membership::is_excused() const { return part_of(history(), run_.config.self) == Role::Part::kExcused; }
 
-bool Membership::is_alone() const { return known() && core_.placement.hosts().size() == 1 && !history().changing(); }
+bool Membership::is_alone() const { return known() && ring_.placement.hosts().size() == 1 && !history().changing(); }
 
 bool Membership::has_left() const {
   return known() && !is_member() && !history().changing() && base_elsewhere_ == history().base().id &&
-         std::ranges::all_of(core_.store.hint_targets(), [](NodeId target) { return target == kWithheld; });
+         std::ranges::all_of(disk_.store.hint_targets(), [](NodeId target) { return target == kWithheld; });
 }
 
 Membership::Serving Membership::serves_unknown(const LayoutId& layout) const {
-  const bool may_come = core_.config.members_grow && layout.number > history().base().id.number;
+  const bool may_come = run_.config.members_grow && layout.number > history().base().id.number;
   return may_come && !history().is_active(layout) ? Serving::kDefer : Serving::kRefuse;
 }
 
 Membership::Serving Membership::serves_read(const LayoutId& layout, NodeId from) const {
   if (!known() || !history().is_active(layout)) return serves_unknown(layout);
-  return history().serves_read(layout, from, core_.config.self) ? Serving::kServe : Serving::kRefuse;
+  return history().serves_read(layout, from, run_.config.self) ? Serving::kServe : Serving::kRefuse;
 }
 
 Membership::Serving Membership::serves_write(const LayoutId& layout) const {
@@ -117,7 +117,7 @@ Membership::Serving Membership::serves_write(const LayoutId& layout) const {
 // --- Changes ---
 
 std::optional<Error> Membership::objection() const {
-  if (!core_.config.members_grow) {
+  if (!run_.config.members_grow) {
     return refused(
         "the hosts of this cluster are listed in its configuration, and cannot change: hosts can join and leave only a "
         "cluster that kinfs init has made");
@@ -136,7 +136,7 @@ std::optional<Error> Membership::too_many() const {
 std::optional<Error> Membership::objection(const Member& member) const {
   if (auto error = objection()) return error;
   if (auto error = too_many()) return error;
-  for (const auto& m : core_.peers.members()) {
+  for (const auto& m : ring_.peers.members()) {
     // An excused host may come back under its old name, with another key, before that change has ended.
     if (!history().waits_for(m.node) || m.node == member.node) continue;
     const auto if_anew =
@@ -162,25 +162,25 @@ std::optional<Error> Membership::objection(const Member& member) const {
 }
 
 void Membership::admit(const Asker& asker, AdmitRequest request) {
-  const auto members = core_.peers.members();
+  const auto members = ring_.peers.members();
   const auto& member = request.member;
-  if (core_.bans.has(member.node)) {
-    return core_.answer(core_.new_id(), asker,
-                        refused("the key of this host was reported as stolen: " + std::string(kToReturn)));
+  if (ring_.bans.has(member.node)) {
+    return net_.answer(run_.new_id(), asker,
+                       refused("the key of this host was reported as stolen: " + std::string(kToReturn)));
   }
   const auto known_as =
       std::find_if(members.begin(), members.end(), [&](const Member& m) { return m.node == member.node; });
-  if (core_.config.members_grow && known() && history().is_member(member.node) && known_as != members.end()) {
+  if (run_.config.members_grow && known() && history().is_member(member.node) && known_as != members.end()) {
     // A retry, whose answer was lost.
     if (known_as->name == member.name) {
-      return core_.answer(core_.new_id(), asker, admitted());
+      return net_.answer(run_.new_id(), asker, admitted());
     }
-    return core_.answer(core_.new_id(), asker,
-                        refused("this host is a member already, and is called " + known_as->name +
-                                ": go on with kinfs join --name " + known_as->name));
+    return net_.answer(run_.new_id(), asker,
+                       refused("this host is a member already, and is called " + known_as->name +
+                               ": go on with kinfs join --name " + known_as->name));
   }
   auto error = request.only_asks ? refused("this host is no longer a member") : objection(member);
-  if (error) return core_.answer(core_.new_id(), asker, std::move(*error));
+  if (error) return net_.answer(run_.new_id(), asker, std::move(*error));
   Role role;
   role.roams = request.roams;
   role.weight = member.weight;
@@ -190,12 +190,12 @@ void Membership::admit(const Asker& asker, AdmitRequest request) {
 
 Result<NodeId> Membership::find(const std::string& host) const {
   std::vector<NodeId> found;
-  for (const auto& m : core_.peers.members()) {
+  for (const auto& m : ring_.peers.members()) {
     const auto id = static_cast<std::uint64_t>(m.node);
     Bytes bytes;
     for (int shift = 56; shift >= 0; shift -= 8) bytes.push_back(static_cast<char>(id >> shift));
     const bool is_meant = m.name == host || to_hex(bytes) == host;
-    if (is_meant && core_.placement.hosts().contains(m.node)) found.push_back(m.node);
+    if (is_meant && ring_.placement.hosts().contains(m.node)) found.push_back(m.node);
   }
   // An excused host may still be in a layout while another has its name.
   const auto stays = [this](NodeId node) { return history().waits_for(node); };
@@ -208,21 +208,20 @@ Result<NodeId> Membership::find(const std::string& host) const {
 }
 
 std::optional<Error> Membership::objection_to_excuse(NodeId node, bool force) const {
-  if (node == core_.config.self)
-    return refused("a host cannot remove itself as lost; run 'kinfs leave' without --lost");
-  const auto members = core_.placement.head().preference(0);
-  const auto healthy = std::count_if(members.begin(), members.end(), [&](NodeId n) { return core_.peers.healthy(n); });
+  if (node == run_.config.self) return refused("a host cannot remove itself as lost; run 'kinfs leave' without --lost");
+  const auto members = ring_.placement.head().preference(0);
+  const auto healthy = std::count_if(members.begin(), members.end(), [&](NodeId n) { return ring_.peers.healthy(n); });
   if (force) return std::nullopt;
-  if (core_.peers.healthy(node)) {
+  if (ring_.peers.healthy(node)) {
     return refused(
         name_of(node) +
         " answers, so it is not lost. Run 'kinfs leave' on that host, which first copies its data to the others");
   }
-  if (core_.peers.format_of(node) != kFormat) {
+  if (ring_.peers.format_of(node) != kFormat) {
     return refused(name_of(node) + " has called with another release of kinfs, so it is not lost: upgrade all hosts. " +
                    "To remove it anyway, add --force");
   }
-  if (const auto others = core_.peers.reached_by(node); !others.empty()) {
+  if (const auto others = ring_.peers.reached_by(node); !others.empty()) {
     return refused(name_of(node) + " does not answer this host, but " + name_of(others.front()) +
                    " says that it answers there: it is not lost; to remove it anyway, add --force");
   }
@@ -237,8 +236,8 @@ std::optional<Error> Membership::objection_to_excuse(NodeId node, bool force) co
 /// Once it has begun, nothing takes it back, and a host that leaves excuses nobody. So it does not begin while there is
 /// nobody to hand over to: whoever asks for it then mostly means one of those that are away.
 std::optional<Error> Membership::objection_to_leave() const {
-  const auto self = core_.config.self;
-  for (const auto& peer : core_.peers.view()) {
+  const auto self = run_.config.self;
+  for (const auto& peer : ring_.peers.view()) {
     const bool answers = !peer.suspected && peer.last_answered_ms >= 0;
     if (answers && history().is_member(peer.member.node)) return std::nullopt;
   }
@@ -249,7 +248,7 @@ std::optional<Error> Membership::objection_to_leave() const {
 
 void Membership::change(const Asker& asker, const ChangeMemberRequest& request) {
   using Change = ChangeMemberRequest::Change;
-  const auto answer = [&](Answer a) { core_.answer(core_.new_id(), asker, std::move(a)); };
+  const auto answer = [&](Answer a) { net_.answer(run_.new_id(), asker, std::move(a)); };
   const auto node = find(request.host);
   if (!node) return answer(node.error());
   auto error = objection();
@@ -265,7 +264,7 @@ void Membership::change(const Asker& asker, const ChangeMemberRequest& request) 
   if (goes && role.part == part) {  // a retry, whose answer was lost
     return answer(admitted());
   }
-  if (goes && core_.placement.head().hosts() == 1 && history().is_member(*node)) {
+  if (goes && ring_.placement.head().hosts() == 1 && history().is_member(*node)) {
     return answer(refused(name_of(*node) + " is the only host of this cluster"));
   }
   if (request.change == Change::kShare && (request.weight == 0 || request.weight > kMaxWeight)) {
@@ -278,14 +277,14 @@ void Membership::change(const Asker& asker, const ChangeMemberRequest& request) 
   if (!goes && share == role) return answer(admitted());
   // Excusing is allowed while many changes wait: it ends the waiting.
   error = request.change == Change::kExcuse ? objection_to_excuse(*node, request.force) : too_many();
-  if (!error && request.change == Change::kLeave && *node == core_.config.self) error = objection_to_leave();
-  if (!error && (goes || (turns && !share.roams)) && *node == core_.config.self &&
-      core_.store.hint_count(kWithheld) != 0) {
+  if (!error && request.change == Change::kLeave && *node == run_.config.self) error = objection_to_leave();
+  if (!error && (goes || (turns && !share.roams)) && *node == run_.config.self &&
+      disk_.store.hint_count(kWithheld) != 0) {
     error = refused(
         "some files are on this host alone, because a stolen host has changed them. Save, restore or remove them "
         "first; see `Laptops that meet` in kinfs(7)");
   }
-  if (!error && request.change == Change::kRoam && core_.placement.head().near_hosts() == 1) {
+  if (!error && request.change == Change::kRoam && ring_.placement.head().near_hosts() == 1) {
     error = refused(name_of(*node) + " is the only host of this cluster that does not roam, and one has to stay");
   }
   if (error) return answer(std::move(*error));
@@ -302,8 +301,8 @@ void Membership::excuse(NodeId node) {
 
 /// Without those that are excused: others may have their names and addresses by now, and no configuration lists both.
 Admitted Membership::admitted() const {
-  auto members = core_.peers.members_now();
-  std::erase_if(members, [this](const Member& m) { return !history().waits_for(m.node) || core_.bans.has(m.node); });
+  auto members = ring_.peers.members_now();
+  std::erase_if(members, [this](const Member& m) { return !history().waits_for(m.node) || ring_.bans.has(m.node); });
   return {history().head().id.number, std::move(members)};
 }
 
@@ -312,13 +311,13 @@ void Membership::make(const std::optional<Asker>& asker, NodeId node, Role role,
   const auto known_role = roles.find(node);
   const bool is_new = known_role == roles.end();
   const Role before = is_new ? Role{} : known_role->second;
-  if (is_new || role.part != before.part) role.part_said = core_.now_said(before.part_said);
+  if (is_new || role.part != before.part) role.part_said = run_.now_said(before.part_said);
   if (is_new || role.weight != before.weight || role.zone != before.zone || role.roams != before.roams)
-    role.share_said = core_.now_said(before.share_said);
-  making_ = Making{core_.new_id(), asker, node, history(), std::move(members)};
+    role.share_said = run_.now_said(before.share_said);
+  making_ = Making{run_.new_id(), asker, node, history(), std::move(members)};
   auto rule = role.roams ? PlacementRule::kRowsEverywhere : kCommonRule;
-  const auto hosts = core_.placement.head().hosts() + (is_new ? 1 : 0);
-  if (rule_for(hosts, core_.config.rule) == PlacementRule::kFilesEverywhere) rule = PlacementRule::kFilesEverywhere;
+  const auto hosts = ring_.placement.head().hosts() + (is_new ? 1 : 0);
+  if (rule_for(hosts, run_.config.rule) == PlacementRule::kFilesEverywhere) rule = PlacementRule::kFilesEverywhere;
   making_->history.change({{node, role}}, rule);
   making_->saved_by = save();
 }
@@ -327,12 +326,12 @@ void Membership::made() {
   auto done = std::move(*making_);
   making_.reset();
   auto merged = history();
-  merged.merge(done.history, core_.config.self);
+  merged.merge(done.history, run_.config.self);
   adopt(std::move(merged), done.members);
-  tell_all(core_.new_id());
+  tell_all(run_.new_id());
   if (!done.asker) return;
   const auto& made = done.history.head();
-  spreading_.push_back({*done.asker, made.id, done.node, made.roles.at(done.node), core_.now.mono_ms + kSpreadMs});
+  spreading_.push_back({*done.asker, made.id, done.node, made.roles.at(done.node), run_.now.mono_ms + kSpreadMs});
   answer_what_spread();
 }
 
@@ -340,8 +339,8 @@ void Membership::made() {
 bool Membership::has_spread(const Spreading& made) const {
   if (made.is_elsewhere || !history().is_active(made.layout)) return true;
   bool could = false;
-  for (const auto node : core_.placement.hosts()) {
-    if (node == core_.config.self || !core_.peers.healthy(node)) continue;
+  for (const auto node : ring_.placement.hosts()) {
+    if (node == run_.config.self || !ring_.peers.healthy(node)) continue;
     could |= history().base().roles.contains(node);  // a host that joins is none yet, and waits for the answer
   }
   return !could;
@@ -349,8 +348,8 @@ bool Membership::has_spread(const Spreading& made) const {
 
 void Membership::answer_what_spread() {
   std::erase_if(spreading_, [&](const Spreading& s) {
-    if (!has_spread(s) && core_.now.mono_ms < s.until_ms) return false;
-    core_.answer(core_.new_id(), s.asker, said_of(s));
+    if (!has_spread(s) && run_.now.mono_ms < s.until_ms) return false;
+    net_.answer(run_.new_id(), s.asker, said_of(s));
     return true;
   });
 }
@@ -367,34 +366,38 @@ Answer Membership::said_of(const Spreading& made) const {
 
 // --- What is known, on disk and to others ---
 
+void Membership::set_layouts(LayoutHistory next, const std::vector<Member>& members) {
+  if (ring_.adopt(this, std::move(next), members)) effects_.say_members();
+}
+
 void Membership::adopt(LayoutHistory next, const std::vector<Member>& members) {
   const auto head = history().head().id;
   const auto base = history().base().id;
-  core_.adopt(this, std::move(next), members);
+  set_layouts(std::move(next), members);
   may_settle_ = true;
-  if (history().head().id != head) head_since_ = core_.last_id();
+  if (history().head().id != head) head_since_ = run_.last_id();
   if (history().base().id != base) upkeep_.members_changed();
 }
 
 std::uint64_t Membership::save(bool tells) {
   saving_ = true;
-  saved_ms_ = core_.now.mono_ms;
+  saved_ms_ = run_.now.mono_ms;
   auto known_now = history();
-  auto members = core_.peers.members();
+  auto members = ring_.peers.members();
   const auto change = making_ ? making_->id : 0;
   if (making_) {
-    known_now.merge(making_->history, core_.config.self);
+    known_now.merge(making_->history, run_.config.self);
     members.insert(members.end(), making_->members.begin(), making_->members.end());
   }
-  const auto origin = core_.new_id();
-  core_.on_save_failure(origin, [this, origin](const Error& error) { save_failed(origin, error); });
-  core_.save(origin, {.meta = core_.dots.with_members(this, known_now.layouts(), std::move(members))});
-  core_.after_sync(origin, [this, change, tells, number = ++begun_, known_now = std::move(known_now)] {
+  const auto origin = run_.new_id();
+  effects_.on_save_failure(origin, [this, origin](const Error& error) { save_failed(origin, error); });
+  effects_.save(origin, {.meta = disk_.dots.with_members(this, known_now.layouts(), std::move(members))});
+  effects_.after_sync(origin, [this, change, tells, number = ++begun_, known_now = std::move(known_now)] {
     saving_ = false;
     saved_ = std::max(saved_, number);
     on_disk_.merge(known_now, {});
     if (making_ && making_->id == change) return made();
-    if (tells) tell_all(core_.new_id());
+    if (tells) tell_all(run_.new_id());
   });
   return origin;
 }
@@ -405,26 +408,26 @@ void Membership::save_failed(std::uint64_t origin, const Error& error) {
   if (!making_ || making_->saved_by != origin) return;
   const auto asker = making_->asker;
   making_.reset();
-  (void)core_.dots.with_members(this, history().layouts(), core_.peers.members());
-  if (asker) core_.answer(core_.new_id(), *asker, error);
+  (void)disk_.dots.with_members(this, history().layouts(), ring_.peers.members());
+  if (asker) net_.answer(run_.new_id(), *asker, error);
 }
 
 /// The first near host does it for all. Where each host is an owner of everything, there is nothing to change.
 void Membership::turn_to_latest_rule() {
-  const auto& head = core_.placement.head();
-  const auto rule = rule_for(head.hosts(), core_.config.rule);
+  const auto& head = ring_.placement.head();
+  const auto rule = rule_for(head.hosts(), run_.config.rule);
   if (history().changing() || history().head().rule >= rule || objection()) return;
   if (head.hosts() <= head.replicas()) return;
-  const auto first = std::ranges::find_if(core_.placement.hosts(), [&](NodeId node) { return !head.roams(node); });
-  if (*first != core_.config.self) return;
-  making_ = Making{core_.new_id(), std::nullopt, core_.config.self, history(), {}};
+  const auto first = std::ranges::find_if(ring_.placement.hosts(), [&](NodeId node) { return !head.roams(node); });
+  if (*first != run_.config.self) return;
+  making_ = Making{run_.new_id(), std::nullopt, run_.config.self, history(), {}};
   making_->history.change({}, rule);
   making_->saved_by = save();
 }
 
 void Membership::say(LayoutHistory::Step step) {
   auto next = history();
-  next.say(core_.config.self, step);
+  next.say(run_.config.self, step);
   adopt(std::move(next), {});
   save(true);
 }
@@ -441,7 +444,7 @@ void Membership::tick() {
   answer_what_spread();
   turn_to_latest_rule();
   // The disk was full: what is on it is earlier.
-  if (core_.config.members_grow && !on_disk() && known() && !saving_ && core_.now.mono_ms - saved_ms_ >= kSaveAgainMs) {
+  if (run_.config.members_grow && !on_disk() && known() && !saving_ && run_.now.mono_ms - saved_ms_ >= kSaveAgainMs) {
     save(true);
   }
 }
@@ -449,7 +452,7 @@ void Membership::tick() {
 /// Each start says something of itself, and has it on its disk before: what neither the disk nor this start knows of
 /// was said by one whose disk is gone.
 bool Membership::tells_of_lost_start(const std::vector<Member>& members) const {
-  const auto& own = core_.peers.own();
+  const auto& own = ring_.peers.own();
   return stored_incarnation_ != 0 && std::any_of(members.begin(), members.end(), [&](const Member& m) {
            const bool is_own = m.node == own.node && m.public_key == own.public_key;
            const bool by_this_start = m.incarnation >= first_incarnation_ && m.incarnation <= own.incarnation;
@@ -459,7 +462,7 @@ bool Membership::tells_of_lost_start(const std::vector<Member>& members) const {
 
 /// A roaming host may have changed the members on top of a layout that the others have dropped without it.
 void Membership::repeat_overtaken_changes(LayoutHistory& merged) const {
-  if (merged.base().id == history().base().id || core_.bug(PlantedBug::kDropOvertaken)) return;
+  if (merged.base().id == history().base().id || run_.bug(PlantedBug::kDropOvertaken)) return;
   const auto& roles = merged.head().roles;
   Roles lost;
   const auto all = merge(roles, history().head().roles);
@@ -471,7 +474,7 @@ void Membership::repeat_overtaken_changes(LayoutHistory& merged) const {
       // A host that it has let in may have let in others.
       const bool was_away =
           roles.contains(author) ? merged.is_member(author) && roles.at(author).roams : lost.contains(author);
-      if (was_away && !core_.bans.has(author)) has_more |= lost.emplace(node, role).second;
+      if (was_away && !ring_.bans.has(author)) has_more |= lost.emplace(node, role).second;
     }
   }
   if (!lost.empty()) merged.change(lost);
@@ -479,19 +482,19 @@ void Membership::repeat_overtaken_changes(LayoutHistory& merged) const {
 
 void Membership::heard(NodeId from, const Gossip& gossip) {
   // Addresses and keys are saved too: after a restart the sender may be away.
-  const bool grows = core_.config.members_grow;
+  const bool grows = run_.config.members_grow;
   bool news = false;
-  if (grows && tells_of_lost_start(gossip.members)) core_.has_older_disk();
+  if (grows && tells_of_lost_start(gossip.members)) disk_.has_older_disk();
   if (grows && gossip.layouts.base.id.number != 0) {
     const LayoutHistory theirs(gossip.layouts);
-    part_elsewhere_ = part_of(theirs, core_.config.self);
+    part_elsewhere_ = part_of(theirs, run_.config.self);
     for (auto& made : spreading_) made.is_elsewhere |= theirs.is_active(made.layout);
     auto merged = history();
-    if ((known() || theirs.waits_for(core_.config.self)) && merged.merge(theirs, core_.config.self)) {
+    if ((known() || theirs.waits_for(run_.config.self)) && merged.merge(theirs, run_.config.self)) {
       // A member whose disk is another one since: what it had confirmed is not here, and others count on it.
-      const auto self = core_.config.self;
+      const auto self = run_.config.self;
       const bool was_one = cluster::is_member(theirs.base(), self) || theirs.trackers().contains(self);
-      if (!known() && was_one) core_.dots.lacks_all();
+      if (!known() && was_one) disk_.dots.lacks_all();
       repeat_overtaken_changes(merged);
       adopt(std::move(merged), gossip.members);
       news = true;
@@ -499,9 +502,12 @@ void Membership::heard(NodeId from, const Gossip& gossip) {
     if (history().is_member(from)) base_elsewhere_ = theirs.base().id;
   }
   if (grows) remind(from, gossip.members);
-  news |= core_.heard_of(this, gossip.members);
-  const bool defends = core_.own_peers(this).defend(gossip.members);
-  const auto origin = (news || defends) && grows && known() ? save() : core_.new_id();
+  if (ring_.own_peers(this).merge(gossip.members)) {
+    effects_.say_members();
+    news = true;
+  }
+  const bool defends = ring_.own_peers(this).defend(gossip.members);
+  const auto origin = (news || defends) && grows && known() ? save() : run_.new_id();
   if (defends) tell_all(origin);
 }
 
@@ -510,29 +516,29 @@ void Membership::remind(NodeId host, const std::vector<Member>& said) {
   const auto is_it = [&](const Member& m) { return m.node == host; };
   const auto now = std::find_if(said.begin(), said.end(), is_it);
   if (now == said.end()) return;
-  const auto known = core_.peers.members();
+  const auto known = ring_.peers.members();
   const auto before = std::find_if(known.begin(), known.end(), is_it);
   if (before == known.end() || before->incarnation >= now->incarnation) return;
-  core_.send(core_.new_id(), host, core_.new_id(), core_.config.request_timeout_ms, gossip(true));
+  net_.send(run_.new_id(), host, run_.new_id(), run_.config.request_timeout_ms, gossip(true));
 }
 
 Gossip Membership::gossip(bool reply) const {
-  Gossip out{core_.peers.members(), reply, on_disk_.layouts()};
+  Gossip out{ring_.peers.members(), reply, on_disk_.layouts()};
   upkeep_.add_horizons(out);
   return out;
 }
 
 void Membership::tell_all(std::uint64_t origin) {
-  for (const auto node : core_.peers.ids()) {
-    core_.send(origin, node, core_.new_id(), core_.config.request_timeout_ms, gossip(false));
+  for (const auto node : ring_.peers.ids()) {
+    net_.send(origin, node, run_.new_id(), run_.config.request_timeout_ms, gossip(false));
   }
 }
 
 void Membership::behind(NodeId from) {
-  if (!core_.config.members_grow || core_.now.mono_ms - asked_ms_ < kAskPauseMs) return;
-  asked_ms_ = core_.now.mono_ms;
-  const auto id = core_.new_id();
-  core_.send(id, from, id, core_.config.request_timeout_ms, gossip(false));
+  if (!run_.config.members_grow || run_.now.mono_ms - asked_ms_ < kAskPauseMs) return;
+  asked_ms_ = run_.now.mono_ms;
+  const auto id = run_.new_id();
+  net_.send(id, from, id, run_.config.request_timeout_ms, gossip(false));
 }
 
 }  // namespace kinfs::cluster

@@ -13,17 +13,17 @@
 #include <utility>
 #include <vector>
 
-#include "cluster/core/core.h"
+#include "cluster/core/network/network.h"
 
 namespace kinfs::cluster {
 
-class Membership {
+class Membership : Uses<Run, Ring, OwnDisk, Effects, Network> {
  public:
   struct UpkeepCalls {
     std::function<void()> members_changed;      // of AntiEntropy
     std::function<void(Gossip&)> add_horizons;  // Horizon::add_to
   };
-  Membership(Core& core, UpkeepCalls upkeep) : core_(core), upkeep_(std::move(upkeep)) {}
+  Membership(Uses shared, UpkeepCalls upkeep) : Uses(shared), upkeep_(std::move(upkeep)) {}
   /// Takes the members from `meta`, the record on disk. When it has none, takes them from the configuration and adds
   /// them to `meta`, which the caller saves.
   void start(NodeMeta& meta);
@@ -36,7 +36,7 @@ class Membership {
   /// False until this node knows the members.
   bool known() const { return history().head().id.number != 0; }
   /// Whether this node is a member in the latest layout.
-  bool is_member() const { return history().is_member(core_.config.self); }
+  bool is_member() const { return history().is_member(run_.config.self); }
   /// Returns why this host serves no requests now; nullopt when it serves them. In the first seconds without members
   /// that is kBusy, so that clients ask again.
   std::optional<Error> serves_nothing() const;
@@ -54,7 +54,7 @@ class Membership {
   Serving serves_read(const LayoutId& layout, NodeId from) const;
   Serving serves_write(const LayoutId& layout) const;
   /// Whether that host may read data here. False for a host that left, was excused as lost, or is banned.
-  bool shows_to(NodeId node) const { return !core_.bans.has(node) && (!known() || history().waits_for(node)); }
+  bool shows_to(NodeId node) const { return !ring_.bans.has(node) && (!known() || history().waits_for(node)); }
 
   void admit(const Asker& asker, AdmitRequest request);
   void change(const Asker& asker, const ChangeMemberRequest& request);
@@ -93,7 +93,7 @@ class Membership {
     std::vector<Member> members;
     std::uint64_t saved_by = 0;  // the origin that saves it first
   };
-  const LayoutHistory& history() const { return core_.placement.history(); }
+  const LayoutHistory& history() const { return ring_.placement.history(); }
   Serving serves_unknown(const LayoutId& layout) const;
   // These return why a change cannot be made here; nullopt when it can.
   std::optional<Error> objection() const;
@@ -111,6 +111,7 @@ class Membership {
   bool has_spread(const Spreading& made) const;
   Answer said_of(const Spreading& made) const;
   void answer_what_spread();
+  void set_layouts(LayoutHistory next, const std::vector<Member>& members);
   void adopt(LayoutHistory history, const std::vector<Member>& members);
   /// Saves the members, and returns the origin of that. `tells`: tells all others once they are on disk.
   std::uint64_t save(bool tells = false);
@@ -118,7 +119,6 @@ class Membership {
   bool tells_of_lost_start(const std::vector<Member>& members) const;
   void remind(NodeId host, const std::vector<Member>& said);
 
-  Core& core_;
   const UpkeepCalls upkeep_;
   LayoutHistory on_disk_;
   std::uint64_t begun_ = 0, saved_ = 0;  // number of the last record whose save began, and of the last one on disk

@@ -10,22 +10,22 @@ bool Transition::is_drained() const {
 }
 
 void Transition::tick() {
-  const auto& history = core_.placement.history();
-  const auto self = core_.config.self;
+  const auto& history = ring_.placement.history();
+  const auto self = run_.config.self;
   if (!history.changing() || !membership_.known()) return;
   const auto all = [&](Step step) { return history.missing(step).empty(); };
   // Other nodes must not hear of an older state than the one this node goes by (LayoutHistory::reading).
   if (!membership_.on_disk()) return;
-  membership_.settle(core_.bug(PlantedBug::kDropBeforeRead) ? Step::kSynced : Step::kRead);
+  membership_.settle(run_.bug(PlantedBug::kDropBeforeRead) ? Step::kSynced : Step::kRead);
   if (!history.changing() || !history.waits_for(self)) return;
   if (!history.has(self, Step::kAcked)) {
     if (is_drained()) membership_.say(Step::kAcked);
   } else if (!history.has(self, Step::kSynced)) {
-    const bool may_begin = all(Step::kAcked) || core_.bug(PlantedBug::kSyncBeforeAcked);
+    const bool may_begin = all(Step::kAcked) || run_.bug(PlantedBug::kSyncBeforeAcked);
     if (may_begin && anti_entropy_.give_all()) membership_.say(Step::kSynced);
   } else if (!history.has(self, Step::kRead)) {
-    const bool may_turn = all(Step::kSynced) || core_.bug(PlantedBug::kReadBeforeSynced);
-    if (may_turn && !reads_.goes_by_another(core_.placement.reading().id())) membership_.say(Step::kRead);
+    const bool may_turn = all(Step::kSynced) || run_.bug(PlantedBug::kReadBeforeSynced);
+    if (may_turn && !reads_.goes_by_another(ring_.placement.reading().id())) membership_.say(Step::kRead);
   }
 }
 

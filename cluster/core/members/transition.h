@@ -15,11 +15,11 @@
 
 namespace kinfs::cluster {
 
-class Transition {
+class Transition : Uses<const Run, const Ring> {
  public:
-  Transition(Core& core, Membership& membership, AntiEntropy& anti_entropy, const Replication& writes,
+  Transition(Uses shared, Membership& membership, AntiEntropy& anti_entropy, const Replication& writes,
              const ReadCoordinator& reads, const BlockCoordinator& blocks, const WriteGate& gate)
-      : core_(core),
+      : Uses(shared),
         membership_(membership),
         anti_entropy_(anti_entropy),
         writes_(writes),
@@ -32,7 +32,6 @@ class Transition {
   /// Whether all writes and read leases that began before this node knew the head have ended.
   bool is_drained() const;
 
-  Core& core_;
   Membership& membership_;
   AntiEntropy& anti_entropy_;
   const Replication& writes_;

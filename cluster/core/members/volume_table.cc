@@ -12,7 +12,7 @@ Result<Volumes> VolumeTable::without(const Volume& named) {
     return fail(Errc::kRefused, fmt::format("each cluster has the volume {}, so it cannot be removed", named.name));
   auto out = known_;
   const auto found = std::ranges::find(out, volume_key(named), volume_key);
-  if (found != out.end() && !std::exchange(found->is_removed, true)) found->changed = core_.now_said(found->changed);
+  if (found != out.end() && !std::exchange(found->is_removed, true)) found->changed = run_.now_said(found->changed);
   return out;
 }
 
@@ -42,7 +42,7 @@ Result<Volumes> VolumeTable::changed(const VolumesRequest& request) {
                     request.name, crdt::name_of(named->type)));
   }
   const auto removed = std::ranges::find(known_, volume_key(wanted), volume_key);
-  if (creates && removed != known_.end()) wanted.changed = core_.now_said(removed->changed);
+  if (creates && removed != known_.end()) wanted.changed = run_.now_said(removed->changed);
   if (creates && removed == known_.end() && known_.size() >= kMostVolumes) {
     return fail(Errc::kRefused,
                 fmt::format("there are {} volumes, the most that can be made; removed ones count, so use "
@@ -51,31 +51,31 @@ Result<Volumes> VolumeTable::changed(const VolumesRequest& request) {
   }
   // Other hosts may have this volume, unknown here: creating it must not change theirs.
   if (creates) {
-    wanted.created = core_.now_said({});
+    wanted.created = run_.now_said({});
   } else {
     wanted.created = same->created;
-    wanted.changed = core_.now_said(same->changed);
+    wanted.changed = run_.now_said(same->changed);
   }
   return kinfs::merge(known_, {wanted});
 }
 
 void VolumeTable::ask(const Asker& asker, const VolumesRequest& request) {
-  const auto answer = [this, asker] { core_.answer(core_.new_id(), asker, VolumesAre{with_first_volumes(on_disk_)}); };
+  const auto answer = [this, asker] { net_.answer(run_.new_id(), asker, VolumesAre{with_first_volumes(on_disk_)}); };
   if (request.change == VolumesRequest::Change::kNone) return answer();
   auto next = changed(request);
-  if (!next) return core_.answer(core_.new_id(), asker, std::move(next).error());
+  if (!next) return net_.answer(run_.new_id(), asker, std::move(next).error());
   if (*next == known_ && known_ == on_disk_) return answer();
   known_ = std::move(*next);
   save([this, asker, answer](std::optional<Error> error) {
     if (error) {  // known_ keeps the change, and tick() saves it later
-      return core_.answer(core_.new_id(), asker,
-                          Error{Errc::kTimeout, "this host could not save it yet, and goes on trying: " + error->text});
+      return net_.answer(run_.new_id(), asker,
+                         Error{Errc::kTimeout, "this host could not save it yet, and goes on trying: " + error->text});
     }
-    const auto origin = core_.new_id();
-    for (const auto node : core_.peers.ids()) {
+    const auto origin = run_.new_id();
+    for (const auto node : ring_.peers.ids()) {
       Gossip news;
       news.volumes = on_disk_;
-      core_.send(origin, node, core_.new_id(), core_.config.request_timeout_ms, std::move(news));
+      net_.send(origin, node, run_.new_id(), run_.config.request_timeout_ms, std::move(news));
     }
     answer();
   });
@@ -83,7 +83,7 @@ void VolumeTable::ask(const Asker& asker, const VolumesRequest& request) {
 
 void VolumeTable::heard(const Volumes& volumes) {
   if (volumes == known_) return;  // as nearly always
-  auto next = core_.bug(PlantedBug::kAdoptPeersVolumes) ? volumes : kinfs::merge(known_, volumes);
+  auto next = run_.bug(PlantedBug::kAdoptPeersVolumes) ? volumes : kinfs::merge(known_, volumes);
   if (next == known_) return;
   known_ = std::move(next);
   save([](const auto&) {});
@@ -91,16 +91,16 @@ void VolumeTable::heard(const Volumes& volumes) {
 
 void VolumeTable::tick() {
   // The disk was full. The change is kept all the same: the client may ask for it again.
-  if (known_ != on_disk_ && core_.now.mono_ms - saved_ms_ >= kSaveAgainMs) save([](const auto&) {});
+  if (known_ != on_disk_ && run_.now.mono_ms - saved_ms_ >= kSaveAgainMs) save([](const auto&) {});
 }
 
 void VolumeTable::save(const std::function<void(std::optional<Error>)>& done) {
-  saved_ms_ = core_.now.mono_ms;
-  const auto origin = core_.new_id();
-  core_.on_save_failure(origin, [done](const Error& error) { done(error); });
-  core_.save(origin, {.meta = core_.dots.with_volumes(this, known_)});
-  core_.after_sync(origin, [this, saved = known_, done] {
-    on_disk_ = core_.bug(PlantedBug::kAdoptPeersVolumes) ? saved : kinfs::merge(on_disk_, saved);
+  saved_ms_ = run_.now.mono_ms;
+  const auto origin = run_.new_id();
+  effects_.on_save_failure(origin, [done](const Error& error) { done(error); });
+  effects_.save(origin, {.meta = disk_.dots.with_volumes(this, known_)});
+  effects_.after_sync(origin, [this, saved = known_, done] {
+    on_disk_ = run_.bug(PlantedBug::kAdoptPeersVolumes) ? saved : kinfs::merge(on_disk_, saved);
     done(std::nullopt);
   });
 }

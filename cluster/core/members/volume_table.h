@@ -9,13 +9,13 @@
 #include <functional>
 #include <optional>
 
-#include "cluster/core/core.h"
+#include "cluster/core/network/network.h"
 
 namespace kinfs::cluster {
 
-class VolumeTable {
+class VolumeTable : Uses<Run, const Ring, OwnDisk, Effects, Network> {
  public:
-  explicit VolumeTable(Core& core) : core_(core) {}
+  explicit VolumeTable(Uses shared) : Uses(shared) {}
   /// Takes the volumes from the record on disk.
   void start(const NodeMeta& stored) { known_ = on_disk_ = stored.volumes; }
   /// Makes the change that `request` asks for, if any, and answers with all volumes once it is on disk. Answers with
@@ -35,7 +35,6 @@ class VolumeTable {
   /// Saves `known_`, then calls `done`, with the error when that failed.
   void save(const std::function<void(std::optional<Error>)>& done);
 
-  Core& core_;
   Volumes known_;  // some of these may still be on their way to the disk
   Volumes on_disk_;
   std::int64_t saved_ms_ = 0;  // when the last save began

@@ -17,9 +17,9 @@
 
 namespace kinfs::cluster {
 
-class BlockSender {
+class BlockSender : Uses<const Run, const Ring, const OwnDisk, const Backlog> {
  public:
-  explicit BlockSender(Core& core) : core_(core) {}
+  BlockSender(Uses shared, Calls& calls) : Uses(shared), calls_(calls) {}
   enum class Order : std::uint8_t {
     kAsPut,  // hints and journals: the receiver has got the older blocks, and may have this one
     kAny,    // anti-entropy: the receiver lacks this block, and perhaps its bases
@@ -61,7 +61,7 @@ class BlockSender {
   void missed(NodeId receiver);
   SharedBytes delta_of(const BlockKey& key, ByteView bytes, const DeltaSearch& search);
 
-  Core& core_;
+  Calls& calls_;
   std::map<NodeId, Misses> misses_;  // this node is the receiver of the blocks that it asks for
   std::uint64_t round_ = 0, deltas_of_round_ = 0;
   std::set<BlockKey> unreadable_;  // their patches were refused, and the next stored() has to report the damage

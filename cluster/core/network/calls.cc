@@ -2,8 +2,6 @@
 
 #include <algorithm>
 
-#include "cluster/core/core.h"
-
 namespace kinfs::cluster {
 namespace {
 
@@ -27,18 +25,18 @@ std::vector<NodeId> OpenCalls::peers() const {
 }
 
 void Calls::begin(OpenCalls& open, NodeId to, Body question, Call call) {
-  const Key key{call.terms.id != 0 ? call.terms.id : core_.new_id(), to};
+  const Key key{call.terms.id != 0 ? call.terms.id : run_.new_id(), to};
   if (call.terms.again_ms != 0) call.again = std::make_unique<Body>(question);
   send(key, call, call.terms.origin != 0 ? call.terms.origin : key.first, std::move(question));
   enter(open, key, std::move(call));
 }
 
 void Calls::sync_here(OpenCalls& open, std::int64_t wait_ms, Receiver receiver) {
-  const Key key{core_.new_id(), core_.config.self};
+  const Key key{run_.new_id(), run_.config.self};
   const auto synced = [this, key] {
     if (calls_.contains(key)) end(key, {});
   };
-  core_.after_sync(key.first, synced, core_.now.mono_ms + wait_ms);
+  effects_.after_sync(key.first, synced, run_.now.mono_ms + wait_ms);
   enter(open, key, {{.wait_ms = wait_ms}, std::move(receiver)});
 }
 
@@ -49,7 +47,7 @@ void Calls::enter(OpenCalls& open, Key key, Call call) {
   call.group->table = this;
   call.group->keys.push_back(key);
   ++call.group->open;
-  call.began_ms = core_.now.mono_ms;
+  call.began_ms = run_.now.mono_ms;
   start_waiting(key, call);
   calls_.emplace(key, std::move(call));
 }
@@ -57,20 +55,20 @@ void Calls::enter(OpenCalls& open, Key key, Call call) {
 void Calls::send(Key key, Call& call, std::uint64_t origin, Body question) {
   const auto& terms = call.terms;
   const auto ttl_ms = terms.ttl_ms ? *terms.ttl_ms : wait_ms(key, call);
-  core_.send(origin, key.second, key.first, static_cast<std::uint32_t>(ttl_ms), std::move(question),
-             terms.layout.value_or(core_.placement.head().id()));
-  call.sent_ms = core_.now.mono_ms;
+  sender_.send(origin, key.second, key.first, static_cast<std::uint32_t>(ttl_ms), std::move(question),
+               terms.layout.value_or(ring_.placement.head().id()));
+  call.sent_ms = run_.now.mono_ms;
 }
 
 std::int64_t Calls::wait_ms(Key key, const Call& call) const {
   if (call.terms.wait_ms) return *call.terms.wait_ms;
-  return std::max<std::int64_t>(call.terms.least_wait_ms, core_.patience_ms(key.second));
+  return std::max<std::int64_t>(call.terms.least_wait_ms, ring_.patience_ms(key.second));
 }
 
 /// Comes after the sending, since a large message makes the patience longer.
 void Calls::start_waiting(Key key, Call& call) const {
-  call.waits_since_ms = core_.now.mono_ms;
-  call.deadline_ms = core_.now.mono_ms + wait_ms(key, call);
+  call.waits_since_ms = run_.now.mono_ms;
+  call.deadline_ms = run_.now.mono_ms + wait_ms(key, call);
 }
 
 void Calls::deliver(Message& answer) {
@@ -98,22 +96,22 @@ bool Calls::goes_whole(Key key, Call& call, const Error& refusal) {
 
 void Calls::send_whole(Key key, Call& call) {
   const auto fills_line = is_to(key.second, State::kWholeSent);
-  if (is_one_of<WriteBlock>(*call.again) && core_.is_far(key.second) && std::ranges::any_of(calls_, fills_line))
-    return core_.tick_soon();
+  if (is_one_of<WriteBlock>(*call.again) && ring_.is_far(key.second) && std::ranges::any_of(calls_, fills_line))
+    return run_.tick_soon();
   call.state = State::kWholeSent;
-  send(key, call, core_.new_id(), std::move(*std::exchange(call.again, nullptr)));
+  send(key, call, run_.new_id(), std::move(*std::exchange(call.again, nullptr)));
   start_waiting(key, call);
 }
 
 std::int64_t Calls::deadline_ms(Key key, const Call& call) const {
-  if (!call.terms.outlasts_suspicion && !core_.peers.healthy(key.second)) return core_.now.mono_ms;
+  if (!call.terms.outlasts_suspicion && !ring_.peers.healthy(key.second)) return run_.now.mono_ms;
   if (call.terms.hears_late) return call.deadline_ms;  // its asker loses nothing by going on
   return std::max(call.deadline_ms, call.waits_since_ms + wait_ms(key, call));
 }
 
 std::int64_t Calls::due_ms(Key key, const Call& call) const {
   if (call.state == State::kEnded) return INT64_MAX;
-  if (call.state == State::kWantsWhole) return core_.now.mono_ms;  // the call ahead of it may have been cancelled
+  if (call.state == State::kWantsWhole) return run_.now.mono_ms;  // the call ahead of it may have been cancelled
   return std::min(deadline_ms(key, call), call.terms.again_ms != 0 ? call.sent_ms + call.terms.again_ms : INT64_MAX);
 }
 
@@ -121,27 +119,27 @@ void Calls::tick() {
   std::vector<Key> due;
   for (const auto& [key, call] : calls_) {
     const auto at_ms = due_ms(key, call);
-    core_.rest.tick_by(at_ms);
-    if (at_ms <= core_.now.mono_ms) due.push_back(key);
+    run_.rest.tick_by(at_ms);
+    if (at_ms <= run_.now.mono_ms) due.push_back(key);
   }
   for (const auto& key : due) {
     const auto it = calls_.find(key);  // receivers replace and cancel calls
-    if (it != calls_.end() && due_ms(key, it->second) <= core_.now.mono_ms) attend(key, it->second);
+    if (it != calls_.end() && due_ms(key, it->second) <= run_.now.mono_ms) attend(key, it->second);
   }
 }
 
 void Calls::attend(Key key, Call& call) {
-  if (deadline_ms(key, call) <= core_.now.mono_ms)
+  if (deadline_ms(key, call) <= run_.now.mono_ms)
     return end(key, {.error = Error{Errc::kTimeout, "the host does not answer"}, .is_silent = true});
   if (call.state == State::kWantsWhole) return send_whole(key, call);
-  send(key, call, core_.new_id(), *call.again);
+  send(key, call, run_.new_id(), *call.again);
   call.terms.again_ms *= call.terms.backoff;
 }
 
 void Calls::end(Key key, Outcome outcome) {
   auto& call = calls_.at(key);
   outcome.from = key.second;
-  outcome.took_ms = core_.now.mono_ms - call.began_ms;
+  outcome.took_ms = run_.now.mono_ms - call.began_ms;
   outcome.went_whole = call.state == State::kWholeSent;
   outcome.is_late = std::exchange(call.state, State::kEnded) == State::kEnded;
   call.group->open -= !outcome.is_late;

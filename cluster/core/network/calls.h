@@ -19,12 +19,11 @@
 #include <utility>
 #include <vector>
 
-#include "cluster/core/message.h"
+#include "cluster/core/network/sender.h"
 
 namespace kinfs::cluster {
 
 class Calls;
-class Core;
 
 /// The end of a call. It is true if the peer has replied.
 struct Outcome {
@@ -48,7 +47,7 @@ struct Response : Outcome {
 struct CallTerms {
   std::uint64_t id = 0;      // 0: a new one. One id may go to several peers; to the same peer, it replaces the call.
   std::uint64_t origin = 0;  // of the Send; 0: the id
-  std::optional<std::int64_t> wait_ms = {};  // none: Core::patience_ms(), which may grow unless `hears_late`
+  std::optional<std::int64_t> wait_ms = {};  // none: Ring::patience_ms(), which may grow unless `hears_late`
   std::int64_t least_wait_ms = 0;            // a lower limit for that patience
   std::optional<std::int64_t> ttl_ms = {};   // of the message; none: as long as the wait
   std::optional<LayoutId> layout = {};       // none: the latest
@@ -84,12 +83,12 @@ class OpenCalls {
   std::unique_ptr<Group> group_;
 };
 
-class Calls {
+class Calls : Uses<Run, const Ring, Effects> {
  public:
   using Receiver = std::function<void(const Outcome&)>;
 
   /// The table must outlive all OpenCalls.
-  explicit Calls(Core& core) : core_(core) {}
+  Calls(Uses shared, Sender& sender) : Uses(shared), sender_(sender) {}
   /// Sends `question`, as one of `open`. `receiver` takes a Response<ReplyTo<Q>>.
   template <IsQuestion Q, class F>
   void ask(OpenCalls& open, NodeId to, Q question, CallTerms terms, F receiver) {
@@ -129,7 +128,7 @@ class Calls {
   void end(Key key, Outcome outcome);
   void erase(Key key);
 
-  Core& core_;
+  Sender& sender_;
   std::map<Key, Call> calls_;
 };
 

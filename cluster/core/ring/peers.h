@@ -26,9 +26,9 @@
 #include <set>
 #include <vector>
 
+#include "cluster/core/base/node_types.h"
 #include "cluster/core/base/rest.h"
 #include "cluster/core/message.h"
-#include "cluster/core/node.h"
 #include "cluster/core/ring/line_lag.h"
 #include "cluster/core/ring/round_trip.h"
 

@@ -16,9 +16,9 @@
 #include <set>
 #include <vector>
 
+#include "cluster/core/base/node_types.h"
 #include "cluster/core/layout/layout.h"
 #include "cluster/core/layout/layout_history.h"
-#include "cluster/core/node.h"
 
 namespace kinfs::cluster {
 

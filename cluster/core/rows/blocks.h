@@ -15,19 +15,19 @@
 
 namespace kinfs::cluster {
 
-class BlockCoordinator {
+class BlockCoordinator : Uses<Run, const Ring, const OwnDisk, Backlog, Effects, Network> {
  public:
   /// The functions of Room that have these names.
   struct RoomCalls {
     std::function<bool(const BlockKey&)> may_keep;
     std::function<void(const BlockKey&)> was_read;
   };
-  BlockCoordinator(Core& core, Replication& replication, RoomCalls room)
-      : core_(core), replication_(replication), room_(std::move(room)) {}
+  BlockCoordinator(Uses shared, Replication& replication, RoomCalls room)
+      : Uses(shared), replication_(replication), room_(std::move(room)) {}
   /// If this disk is full, the block goes to the other owners alone. Fails with kNoSpace if none in reach has room.
   void put(const Asker& asker, PutBlockRequest request);
   void get(const Asker& asker, const GetBlockRequest& request);
-  /// Answers whether enough owners (Core::is_held) have all of these blocks on disk. Asks only healthy owners, and
+  /// Answers whether enough owners (Ring::is_held) have all of these blocks on disk. Asks only healthy owners, and
   /// sends no blocks: when the answer is no, the client puts them again.
   void sync(const Asker& asker, const BlockSet& blocks);
   void tick();
@@ -67,7 +67,6 @@ class BlockCoordinator {
   void fetched(std::uint64_t id, const BlockSender::Fetched& got);
   void settle_sync(std::uint64_t id);
 
-  Core& core_;
   Replication& replication_;
   const RoomCalls room_;
   std::unordered_map<std::uint64_t, UnderWay> under_way_;

@@ -4,7 +4,7 @@
 // arrive in the sender's order and are appended, so a write stands behind all that its writer had seen.
 //
 // A row that does not change here gets no entry: it has one already, or the near hosts have it. For that, hosts that
-// compare their copies give each other no row of a journal (Core::holds_back). This also ends the echo between two
+// compare their copies give each other no row of a journal (Backlog::holds_back). This also ends the echo between two
 // carriers. Blocks do travel by comparing, so one that is here already may still need its entry.
 //
 // Threading: none.
@@ -18,11 +18,11 @@
 
 namespace kinfs::cluster {
 
-class Carrier {
+class Carrier : Uses<Run, const Ring, OwnDisk, Backlog, Effects> {
  public:
   /// `lacks_room`: see Room::lacks_room().
-  Carrier(Core& core, Replica& replica, Journal& journal, std::function<bool()> lacks_room)
-      : core_(core), replica_(replica), journal_(journal), lacks_room_(std::move(lacks_room)) {}
+  Carrier(Uses shared, Replica& replica, Journal& journal, std::function<bool()> lacks_room)
+      : Uses(shared), replica_(replica), journal_(journal), lacks_room_(std::move(lacks_room)) {}
   /// These answer once the entries are on disk. They refuse unless this node roams, and has all rows.
   void take(const Message& message, HandOver part);
   void take(const Message& message, WriteBlock write);
@@ -34,7 +34,6 @@ class Carrier {
  private:
   bool refuses(const Message& message);
 
-  Core& core_;
   Replica& replica_;
   Journal& journal_;
   const std::function<bool()> lacks_room_;
@@ -44,7 +43,7 @@ class Carrier {
 /// Takes the writes out of a part of a journal that would bring a new version of a stolen host here, and returns their
 /// indexes. The sender may have met the thief before it heard of the theft. Fails with kBusy if there are such
 /// writes, and the sender had not heard of it even then: others of the part may have to wait for them (withholding.h).
-Result<std::vector<std::uint32_t>> withhold_stolen(const Core& core, const Message& message,
-                                                   std::vector<RowsOfKey>& writes);
+Result<std::vector<std::uint32_t>> withhold_stolen(const Run& run, const Ring& ring, const OwnDisk& disk,
+                                                   const Message& message, std::vector<RowsOfKey>& writes);
 
 }  // namespace kinfs::cluster

@@ -11,7 +11,7 @@
 #include <optional>
 #include <vector>
 
-#include "cluster/core/core.h"
+#include "cluster/core/message.h"
 
 namespace kinfs::cluster {
 

@@ -20,16 +20,16 @@ bool is_sound(const Reader& store, const NewBlock& block) {
 
 }  // namespace
 
-std::optional<Commit> Commit::of(const Core& core, const Replication& replication, const Replication::Plan& plan,
-                                 const PutRequest& request) {
+std::optional<Commit> Commit::of(const Run& run, const Ring& ring, const OwnDisk& disk, const Replication& replication,
+                                 const Replication::Plan& plan, const PutRequest& request) {
   Commit out;
   if (!request.has_blocks()) return out;
-  if (!plan.sync || !votes(plan.quorums, core.config.self)) return std::nullopt;
+  if (!plan.sync || !votes(plan.quorums, run.config.self)) return std::nullopt;
   out.owners_ = plan.quorums.front().owners;
   out.blocks_ = PutRequest(request).take_blocks();
   // A disk that is too full for blocks may still take the rows.
-  const auto is_full = [&core](NodeId owner) {
-    return owner == core.config.self ? core.store.usage().full : core.peers.is_full(owner);
+  const auto is_full = [&](NodeId owner) {
+    return owner == run.config.self ? disk.store.usage().full : ring.peers.is_full(owner);
   };
   if (!goes_to(plan, out.owners_) || out.blocks_.size() > kMaxBlocksOfCommit ||
       std::ranges::any_of(out.owners_, is_full))
@@ -37,7 +37,7 @@ std::optional<Commit> Commit::of(const Core& core, const Replication& replicatio
   for (auto& block : out.blocks_) {
     const auto partition = partition_of(block.key.volume, block_partition_key(block.key));
     const auto own = replication.plan(plan.id, ItemKind::kBlock, partition, plan.sync);
-    if (!goes_to(own, out.owners_) || !is_sound(core.store, block)) return std::nullopt;
+    if (!goes_to(own, out.owners_) || !is_sound(disk.store, block)) return std::nullopt;
     if (block.patch) block.bytes = nullptr;
     for (const auto keeper : own.preference) {
       if (!contains(out.owners_, keeper)) out.hints_.emplace_back(keeper, block.key);
@@ -46,15 +46,15 @@ std::optional<Commit> Commit::of(const Core& core, const Replication& replicatio
   return out;
 }
 
-void Commit::save(Core& core, std::uint64_t origin, Batch& batch) const {
-  core.count(&Counters::blocks_put, blocks_.size());
-  for (const auto& block : blocks_) core.save_committed(origin, block);
-  for (const auto& [keeper, key] : hints_) core.keep_hint(batch, keeper, key);
+void Commit::save(Run& run, Backlog& backlog, Effects& effects, std::uint64_t origin, Batch& batch) const {
+  run.count(&Counters::blocks_put, blocks_.size());
+  for (const auto& block : blocks_) effects.save_committed(origin, block);
+  for (const auto& [keeper, key] : hints_) backlog.keep_hint(batch, keeper, key);
 }
 
-void Commit::hint_owner(Core& core, NodeId keeper, Batch& batch) const {
+void Commit::hint_owner(Backlog& backlog, NodeId keeper, Batch& batch) const {
   if (!contains(owners_, keeper)) return;
-  for (const auto& block : blocks_) core.keep_hint(batch, keeper, block.key);
+  for (const auto& block : blocks_) backlog.keep_hint(batch, keeper, block.key);
 }
 
 std::vector<NewBlock> Commit::to_send(const Reader& store, bool are_whole) const {

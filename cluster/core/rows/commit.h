@@ -22,13 +22,13 @@ class Commit {
  public:
   /// Returns the blocks of `request`, whose rows go by `plan`; nullopt if they must be put first. The result for a put
   /// without blocks does nothing.
-  static std::optional<Commit> of(const Core& core, const Replication& replication, const Replication::Plan& plan,
-                                  const PutRequest& request);
+  static std::optional<Commit> of(const Run& run, const Ring& ring, const OwnDisk& disk, const Replication& replication,
+                                  const Replication::Plan& plan, const PutRequest& request);
 
   /// Saves the blocks as `origin`. Adds hints to `batch` for the keepers without a vote.
-  void save(Core& core, std::uint64_t origin, Batch& batch) const;
+  void save(Run& run, Backlog& backlog, Effects& effects, std::uint64_t origin, Batch& batch) const;
   /// Adds hints for the blocks to `batch`, if `keeper` is an owner.
-  void hint_owner(Core& core, NodeId keeper, Batch& batch) const;
+  void hint_owner(Backlog& backlog, NodeId keeper, Batch& batch) const;
   /// Returns the blocks for an owner. `are_whole`: without their patches, as far as `store` can read the bases.
   std::vector<NewBlock> to_send(const Reader& store, bool are_whole) const;
   bool empty() const { return blocks_.empty(); }

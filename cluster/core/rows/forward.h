@@ -16,16 +16,16 @@
 #include <unordered_map>
 #include <vector>
 
-#include "cluster/core/core.h"
+#include "cluster/core/network/network.h"
 #include "cluster/core/upkeep/anti_entropy.h"
 
 namespace kinfs::cluster {
 
-class Forwarder {
+class Forwarder : Uses<Run, const Ring, Network> {
  public:
   /// `coordinate` is called when no owner is left to ask: then this node coordinates the put itself.
-  Forwarder(Core& core, const AntiEntropy& anti_entropy, std::function<void(const Asker&, PutRequest)> coordinate)
-      : core_(core), anti_entropy_(anti_entropy), coordinate_(std::move(coordinate)) {}
+  Forwarder(Uses shared, const AntiEntropy& anti_entropy, std::function<void(const Asker&, PutRequest)> coordinate)
+      : Uses(shared), anti_entropy_(anti_entropy), coordinate_(std::move(coordinate)) {}
   void put(const Asker& asker, PutRequest request);
   std::size_t size() const { return under_way_.size(); }
   /// Returns the healthy owners that have done degraded puts while this host was full, and whose rows it has not taken
@@ -43,7 +43,6 @@ class Forwarder {
   void ask_next(std::uint64_t id);
   void answered(std::uint64_t id, const Response<ForwardReply>& got);
 
-  Core& core_;
   const AntiEntropy& anti_entropy_;
   std::function<void(const Asker&, PutRequest)> coordinate_;
   std::unordered_map<std::uint64_t, UnderWay> under_way_;

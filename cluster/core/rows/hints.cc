@@ -47,39 +47,39 @@ struct HintReplay::Rows {
 };
 
 Result<void> HintReplay::start() {
-  auto last = core_.store.last_hint_sequence();
+  auto last = disk_.store.last_hint_sequence();
   if (!last) return pass(std::move(last));
-  core_.number_hints_after(this, *last);
+  backlog_.number_hints_after(this, *last);
   return {};
 }
 
 bool HintReplay::idle() const {
   if (!under_way_.empty()) return false;
   const auto all = targets();
-  return std::none_of(all.begin(), all.end(), [&](NodeId node) { return core_.store.hint_count(node) > 0; });
+  return std::none_of(all.begin(), all.end(), [&](NodeId node) { return disk_.store.hint_count(node) > 0; });
 }
 
 std::vector<NodeId> HintReplay::targets() const {
-  auto out = core_.store.hint_targets();
-  std::erase_if(out, [&](NodeId node) { return is_journal(node) || (!is_gone(node) && !core_.peers.healthy(node)); });
+  auto out = disk_.store.hint_targets();
+  std::erase_if(out, [&](NodeId node) { return is_journal(node) || (!is_gone(node) && !ring_.peers.healthy(node)); });
   return out;
 }
 
 void HintReplay::tick() {
-  if (core_.withholding.is_returning()) queues_[kJournal].rows_after = 0;
-  for (const auto node : core_.store.hint_targets()) {
+  if (backlog_.withholding.is_returning()) queues_[kJournal].rows_after = 0;
+  for (const auto node : disk_.store.hint_targets()) {
     if (!is_journal(node)) go_on(node, queues_[node]);
   }
 }
 
 void HintReplay::go_on(NodeId target, Queue& queue) {
   if (queue.rows_under_way) return;
-  if (!core_.peers.healthy(target)) queue.window.restart();
-  if (!is_gone(target) && !core_.way_to(target)) {
+  if (!ring_.peers.healthy(target)) queue.window.restart();
+  if (!is_gone(target) && !ring_.way_to(target)) {
     if (queue.blocks_under_way == 0) queue = {};
     return;
   }
-  if (queue.next_ms > core_.now.mono_ms) return;
+  if (queue.next_ms > run_.now.mono_ms) return;
   // Blocks first: a row must not arrive before its bytes.
   if (send_blocks(target, queue) || send_rows(target, queue)) return;
   // A full disk refuses all of it, and would be sent it without end.
@@ -87,14 +87,14 @@ void HintReplay::go_on(NodeId target, Queue& queue) {
   const auto wait_ms = queue.left_over ? kRetryMs << in_vain : kIdleMs;
   queue = {};
   queue.in_vain = in_vain;
-  queue.next_ms = core_.now.mono_ms + wait_ms;
+  queue.next_ms = run_.now.mono_ms + wait_ms;
 }
 
 bool HintReplay::take_rows(NodeId target, Queue& queue, UnderWay& op, Rows& rows) {
-  const auto& withholding = core_.withholding;
+  const auto& withholding = backlog_.withholding;
   const bool keeps_order = target == kJournal && withholding.is_draining();
   if (keeps_order && (withholding.is_returning() || queue.has_put_off_rows)) return false;
-  const auto page = core_.store.hints(target, queue.rows_after, kRowsPerBatch);
+  const auto page = disk_.store.hints(target, queue.rows_after, kRowsPerBatch);
   if (!page || page->empty()) return false;
   std::size_t bytes = 0;
   for (const auto& hint : *page) {
@@ -104,10 +104,10 @@ bool HintReplay::take_rows(NodeId target, Queue& queue, UnderWay& op, Rows& rows
       Batch moved;
       // A covered row has an entry, which brings it to all owners in the end.
       target == kJournal ? withhold(moved, hint) : moved.drop_hints.push_back(hint);
-      core_.save(core_.new_id(), std::move(moved));
+      effects_.save(run_.new_id(), std::move(moved));
       continue;
     }
-    auto row = core_.store.get(hint.key);
+    auto row = disk_.store.get(hint.key);
     if (!row) {  // corrupt here: a read of it may yet repair it
       if (!op.rows.empty()) break;
       queue.rows_after = hint.sequence;
@@ -127,20 +127,20 @@ bool HintReplay::send_rows(NodeId target, Queue& queue) {
   UnderWay op;
   op.target = target;
   op.gone = is_gone(target);
-  op.way = core_.way_to(target).value_or(target);
+  op.way = ring_.way_to(target).value_or(target);
   if (!op.gone) op.to.push_back(op.way);
   Rows rows;
   while (op.rows.empty()) {
     if (!take_rows(target, queue, op, rows)) return false;
   }
   for (const auto& [partition, of_key] : rows.keys) ask_owners(op, partition);
-  const auto id = core_.new_id();
-  const bool sync = !core_.bug(PlantedBug::kReplayUnsynced);
+  const auto id = run_.new_id();
+  const bool sync = !run_.bug(PlantedBug::kReplayUnsynced);
   for (const auto node : op.to) {
     auto writes =
-        rows.of([&](std::uint16_t partition) { return node == op.way || core_.placement.owns(node, partition); });
-    core_.calls.ask(op.pending, node, HandOver{std::move(writes), sync, false, op.hint_for(node)},
-                    {.id = id, .outlasts_suspicion = true}, std::bind_front(&HintReplay::answered, this, id));
+        rows.of([&](std::uint16_t partition) { return node == op.way || ring_.placement.owns(node, partition); });
+    net_.calls.ask(op.pending, node, HandOver{std::move(writes), sync, false, op.hint_for(node)},
+                   {.id = id, .outlasts_suspicion = true}, std::bind_front(&HintReplay::answered, this, id));
   }
   queue.rows_under_way = true;
   begin(id, std::move(op));
@@ -149,11 +149,11 @@ bool HintReplay::send_rows(NodeId target, Queue& queue) {
 
 void HintReplay::ask_owners(UnderWay& op, std::uint16_t partition) {
   if (is_for_keeper(op, partition)) return;
-  if (met_by(core_.placement.write_quorums(partition), {core_.config.self, op.target}) && !op.gone) return;
+  if (met_by(ring_.placement.write_quorums(partition), {run_.config.self, op.target}) && !op.gone) return;
   // Nobody here knows who else has it: all owners are told, so that W of them do.
-  for (const auto owner : core_.placement.owners(partition)) {
-    if (owner == core_.config.self || contains(op.to, owner) || !core_.peers.healthy(owner)) continue;
-    if (!op.block || !core_.is_full(owner)) op.to.push_back(owner);
+  for (const auto owner : ring_.placement.owners(partition)) {
+    if (owner == run_.config.self || contains(op.to, owner) || !ring_.peers.healthy(owner)) continue;
+    if (!op.block || !ring_.is_full(owner)) op.to.push_back(owner);
   }
 }
 
@@ -163,14 +163,14 @@ bool HintReplay::send_blocks(NodeId target, Queue& queue) {
     queue.blocks_after = *std::exchange(queue.again_after, std::nullopt);
   }
   const auto is_open = [&] {
-    if (core_.block_sender.is_busy()) return false;
-    if (core_.is_far(target) && core_.peers.healthy(target) && !queue.window.is_open()) return false;
+    if (net_.block_sender.is_busy()) return false;
+    if (ring_.is_far(target) && ring_.peers.healthy(target) && !queue.window.is_open()) return false;
     return queue.blocks_under_way < kBlocksUnderWay && queue.window.bytes_under_way() < kBlockBytesUnderWay;
   };
   // A hint that asks no host ends at once, and leaves the window open. So the looks are limited too.
   std::size_t looks = 0;
   while (is_open() && looks < kBlocksUnderWay) {
-    const auto page = core_.store.block_hints(target, queue.blocks_after, kBlocksUnderWay - queue.blocks_under_way);
+    const auto page = disk_.store.block_hints(target, queue.blocks_after, kBlocksUnderWay - queue.blocks_under_way);
     if (!page || page->empty()) break;
     for (const auto& hint : *page) {
       if (!is_open() || looks == kBlocksUnderWay) break;
@@ -179,30 +179,30 @@ bool HintReplay::send_blocks(NodeId target, Queue& queue) {
       send_block(target, queue, hint);
     }
   }
-  return queue.blocks_under_way > 0 || looks == kBlocksUnderWay || core_.block_sender.is_busy();
+  return queue.blocks_under_way > 0 || looks == kBlocksUnderWay || net_.block_sender.is_busy();
 }
 
 void HintReplay::send_block(NodeId target, Queue& queue, const BlockHint& hint) {
-  const auto id = core_.new_id();
+  const auto id = run_.new_id();
   const auto partition = partition_of(hint.key.volume, block_partition_key(hint.key));
   UnderWay op;
   op.target = target;
-  op.gone = is_gone(target) || !core_.wants_all(target, ItemKind::kBlock, partition);
+  op.gone = is_gone(target) || !ring_.wants_all(target, ItemKind::kBlock, partition);
   op.block.emplace(partition, hint);
-  op.way = core_.way_to(target).value_or(target);
-  if (!op.gone && !core_.is_full(op.way)) op.to.push_back(op.way);
+  op.way = ring_.way_to(target).value_or(target);
+  if (!op.gone && !ring_.is_full(op.way)) op.to.push_back(op.way);
   // As for rows: another owner that confirmed it may have lost it since, with what it had not synced.
   ask_owners(op, partition);
-  if (core_.is_full(op.way) && !is_gone(target) && core_.has_block(hint.key)) {
+  if (ring_.is_full(op.way) && !is_gone(target) && disk_.has_block(hint.key)) {
     auto at_best = op.to;
-    at_best.push_back(core_.config.self);
+    at_best.push_back(run_.config.self);
     if (!op.gone || !are_enough(op, partition, at_best)) {  // the hint would stay, and the block go again and again
       queue.left_over = true;
       return;
     }
-    if (op.to.empty()) return core_.save(id, {.drop_block_hints = {hint}});
+    if (op.to.empty()) return effects_.save(id, {.drop_block_hints = {hint}});
   }
-  const auto block = core_.block_sender.stored(hint.key, op.way);
+  const auto block = net_.block_sender.stored(hint.key, op.way);
   if (!block) {
     if (!is_lost(block.error())) {
       queue.left_over = true;
@@ -210,16 +210,16 @@ void HintReplay::send_block(NodeId target, Queue& queue, const BlockHint& hint) 
     }
     Batch drop;  // there is nothing to hand over, and the owner finds it with the others
     drop.drop_block_hints.push_back(hint);
-    return core_.save(id, std::move(drop));
+    return effects_.save(id, std::move(drop));
   }
   op.bytes = block->payload()->size();
-  const bool sync = !core_.bug(PlantedBug::kReplayUnsynced);
+  const bool sync = !run_.bug(PlantedBug::kReplayUnsynced);
   for (const auto node : op.to) {
     auto write = *block;
     write.sync = sync;
     write.hint_for = op.hint_for(node);
-    core_.block_sender.send(op.pending, node, std::move(write), {.id = id, .outlasts_suspicion = true},
-                            std::bind_front(&HintReplay::answered, this, id));
+    net_.block_sender.send(op.pending, node, std::move(write), {.id = id, .outlasts_suspicion = true},
+                           std::bind_front(&HintReplay::answered, this, id));
   }
   ++queue.blocks_under_way;
   queue.window.sent(op.bytes);
@@ -227,8 +227,8 @@ void HintReplay::send_block(NodeId target, Queue& queue, const BlockHint& hint) 
 }
 
 void HintReplay::begin(std::uint64_t id, UnderWay op) {
-  op.holders.push_back(core_.config.self);
-  op.sent_ms = core_.now.mono_ms;
+  op.holders.push_back(run_.config.self);
+  op.sent_ms = run_.now.mono_ms;
   const bool asks_nobody = op.pending.empty();
   under_way_.emplace(id, std::move(op));
   if (asks_nobody) finish(id);
@@ -242,9 +242,9 @@ bool HintReplay::held(const UnderWay& op, std::uint16_t partition) const {
 bool HintReplay::are_enough(const UnderWay& op, std::uint16_t partition, const std::vector<NodeId>& holders) const {
   if (is_for_keeper(op, partition)) return true;
   // A host that has left has given its rows to enough owners for each read (AntiEntropy::give_all).
-  const bool has_given = !core_.placement.hosts().contains(core_.config.self) && op.pending.empty();
-  return op.block || has_given ? core_.is_held(partition, holders)
-                               : met_by(core_.placement.write_quorums(partition), holders);
+  const bool has_given = !ring_.placement.hosts().contains(run_.config.self) && op.pending.empty();
+  return op.block || has_given ? ring_.is_held(partition, holders)
+                               : met_by(ring_.placement.write_quorums(partition), holders);
 }
 
 bool HintReplay::all_held(const UnderWay& op) const {
@@ -271,7 +271,7 @@ void HintReplay::finish(std::uint64_t id) {
   });
   if (op.block) {
     --queue.blocks_under_way;
-    if (!op.gone && op.way == op.target) queue.window.answered(op.bytes, core_.now.mono_ms - op.sent_ms);
+    if (!op.gone && op.way == op.target) queue.window.answered(op.bytes, run_.now.mono_ms - op.sent_ms);
     queue.window.ended(op.bytes);
     if (held(op, op.block->first)) {
       batch.drop_block_hints.push_back(std::move(op.block->second));
@@ -280,13 +280,13 @@ void HintReplay::finish(std::uint64_t id) {
   } else {
     queue.rows_under_way = false;
   }
-  if (queue.next_ms <= core_.now.mono_ms) queue.next_ms = core_.now.mono_ms + core_.config.hint_interval_ms;
+  if (queue.next_ms <= run_.now.mono_ms) queue.next_ms = run_.now.mono_ms + run_.config.hint_interval_ms;
   if (contains(op.holders, op.target)) queue.silences = 0;
   if (!op.rows.empty() || op.block) put_off(op, queue);
   if (const auto dropped = batch.drop_hints.size() + batch.drop_block_hints.size(); dropped > 0) {
-    core_.count(&Counters::hints_delivered, dropped);
+    run_.count(&Counters::hints_delivered, dropped);
     queue.delivered = true;
-    core_.save(id, std::move(batch));
+    effects_.save(id, std::move(batch));
   }
 }
 
@@ -295,7 +295,7 @@ void HintReplay::put_off(const UnderWay& op, Queue& queue) {
   const bool silent = !contains(op.holders, op.target) && !op.refused;
   // Lost on the way, it may be; what of one window is lost counts as one.
   if (silent && (queue.again_after || ++queue.silences < kPatience)) {
-    queue.next_ms = core_.now.mono_ms + kRetryMs;
+    queue.next_ms = run_.now.mono_ms + kRetryMs;
     if (op.block) queue.again_after = std::min(queue.again_after.value_or(~0ull), op.block->second.sequence - 1);
     return;
   }

@@ -22,14 +22,14 @@
 #include <utility>
 #include <vector>
 
-#include "cluster/core/core.h"
+#include "cluster/core/network/network.h"
 #include "cluster/core/network/window.h"
 
 namespace kinfs::cluster {
 
-class HintReplay {
+class HintReplay : Uses<Run, const Ring, const OwnDisk, Backlog, Effects, Network> {
  public:
-  explicit HintReplay(Core& core) : core_(core) {}
+  explicit HintReplay(Uses shared) : Uses(shared) {}
   /// Numbers new hints after those that the store has.
   Result<void> start();
   void tick();
@@ -39,7 +39,7 @@ class HintReplay {
  private:
   struct UnderWay {
     NodeId target{};
-    NodeId way{};       // see Core::way_to
+    NodeId way{};       // see Ring::way_to
     bool gone = false;  // the target is in no layout any more, or has no room for the block
     // Either rows or a block, with their partitions.
     std::vector<std::pair<std::uint16_t, Hint>> rows;
@@ -85,17 +85,17 @@ class HintReplay {
   /// Whether these hints are none of this class (journal.h). If this node does not roam any more, the rest of its
   /// journal goes to the owners, like hints for a host that is gone.
   bool is_journal(NodeId target) const {
-    return target == kWithheld || ((target == kJournal || target == kSpared) && core_.roams());
+    return target == kWithheld || ((target == kJournal || target == kSpared) && ring_.roams());
   }
   /// Whether hints may go without the target's answer, since it or this host is no member any more. Then W owners must
   /// have the state.
   bool is_gone(NodeId target) const {
-    const auto& hosts = core_.placement.hosts();
-    return !hosts.contains(target) || !hosts.contains(core_.config.self);
+    const auto& hosts = ring_.placement.hosts();
+    return !hosts.contains(target) || !hosts.contains(run_.config.self);
   }
   /// Whether `op` goes to a keeper without a vote on `partition`. The owners have hints of their own.
   bool is_for_keeper(const UnderWay& op, std::uint16_t partition) const {
-    const auto& placement = core_.placement;
+    const auto& placement = ring_.placement;
     if (op.block) return placement.head().roams(op.target) && !placement.history().changing();
     return !op.gone && placement.keeps(op.target, ItemKind::kRow, partition) && !placement.owns(op.target, partition);
   }
@@ -107,7 +107,6 @@ class HintReplay {
   void finish(std::uint64_t id);
   void put_off(const UnderWay& op, Queue& queue);
 
-  Core& core_;
   std::map<NodeId, Queue> queues_;
   std::unordered_map<std::uint64_t, UnderWay> under_way_;
 };

@@ -9,7 +9,7 @@ constexpr std::int64_t kCarrierAwayMs = 10'000;
 }  // namespace
 
 Result<void> Journal::start() {
-  notes_.earlier_until = core_.last_hint_sequence();
+  notes_.earlier_until = backlog_.last_hint_sequence();
   notes_.has_carried = [this](NodeId node, std::uint64_t sequence) {
     return carriers_.contains(node) && carriers_.at(node).has_sent_block(sequence);
   };
@@ -19,36 +19,36 @@ Result<void> Journal::start() {
 /// Looks at some withheld rows. Those that need not stay any more return to their places in the journal.
 void Journal::release_withheld() {
   constexpr std::size_t kAtOnce = 32, kReturningAtOnce = 1024;
-  auto& withholding = core_.withholding;
+  auto& withholding = backlog_.withholding;
   const bool is_returning = withholding.is_returning();
   if (!std::exchange(is_whole_pass_, is_returning) && is_returning) withheld_after_ = 0;
   if (!is_returning) withholding.end_return();
-  if (core_.store.hint_count(kWithheld) == 0 || core_.now.mono_ms < release_ms_) return;
+  if (disk_.store.hint_count(kWithheld) == 0 || run_.now.mono_ms < release_ms_) return;
   const auto limit = is_returning ? kReturningAtOnce : kAtOnce;
-  const auto page = core_.store.hints(kWithheld, withheld_after_, limit);
+  const auto page = disk_.store.hints(kWithheld, withheld_after_, limit);
   if (!page) return;
   // A return ends with an empty page, since the saves of all others are done by then.
-  if (is_returning) page->empty() ? withholding.end_return() : core_.tick_soon();
+  if (is_returning) page->empty() ? withholding.end_return() : run_.tick_soon();
   withheld_after_ = page->size() < (is_returning ? 1 : limit) ? 0 : page->back().sequence;
   Batch batch;
   for (const auto& hint : *page) {
     if (withholding.stays(hint.key)) continue;
     batch.drop_hints.push_back(hint);
-    if (!core_.store.has_hint(kJournal, hint.key)) batch.add_hints.push_back({kJournal, hint.sequence, hint.key});
+    if (!disk_.store.has_hint(kJournal, hint.key)) batch.add_hints.push_back({kJournal, hint.sequence, hint.key});
   }
   if (batch.empty()) return;
   home_.rewind();
   for (auto& [node, sender] : carriers_) sender.rewind();
-  const auto origin = core_.new_id();
-  core_.on_save_failure(origin, [this](const Error&) {
+  const auto origin = run_.new_id();
+  effects_.on_save_failure(origin, [this](const Error&) {
     is_whole_pass_ = false;
-    release_ms_ = core_.now.mono_ms + kSaveAgainMs;
+    release_ms_ = run_.now.mono_ms + kSaveAgainMs;
   });
-  core_.save(origin, std::move(batch));
+  effects_.save(origin, std::move(batch));
 }
 
 void Journal::tick() {
-  if (core_.store.hint_count(kJournal) + core_.store.hint_count(kWithheld) == 0 && core_.is_carried_out())
+  if (disk_.store.hint_count(kJournal) + disk_.store.hint_count(kWithheld) == 0 && effects_.is_carried_out())
     notes_.replaced_large.clear();
   release_withheld();
   notes_.spared.tick();
@@ -63,20 +63,21 @@ void Journal::tick() {
 }
 
 void Journal::choose_carriers() {
-  const auto& layout = core_.placement.head();
-  const bool is_on_trip = core_.needs_carriers();
+  const auto& layout = ring_.placement.head();
+  const bool is_on_trip = ring_.needs_carriers();
   if (std::exchange(was_on_trip_, is_on_trip) && !is_on_trip) carriers_.clear();
   const auto gate = home_.slow_gate();
-  if (gate) was_slow_ms_ = core_.now.mono_ms;
-  if (!is_on_trip && (!was_slow_ms_ || core_.now.mono_ms - *was_slow_ms_ > kCarrierAwayMs)) return carriers_.clear();
+  if (gate) was_slow_ms_ = run_.now.mono_ms;
+  if (!is_on_trip && (!was_slow_ms_ || run_.now.mono_ms - *was_slow_ms_ > kCarrierAwayMs)) return carriers_.clear();
   // A carrier cannot evict the blocks of its journal.
   std::erase_if(carriers_, [&](const auto& entry) {
-    return !layout.roams(entry.first) || core_.peers.is_away_for(entry.first, kCarrierAwayMs) ||
-           (!is_on_trip && (core_.is_short_of_room(entry.first) || core_.lags(entry.first)));
+    return !layout.roams(entry.first) || ring_.peers.is_away_for(entry.first, kCarrierAwayMs) ||
+           (!is_on_trip && (ring_.is_short_of_room(entry.first) || ring_.lags(entry.first)));
   });
-  for (const auto node : core_.peers.reached()) {
-    if (is_on_trip ? layout.roams(node) : gate && core_.is_neighbour(node, *gate) && !core_.is_short_of_room(node))
-      carriers_.try_emplace(node, core_, saves_, notes_, node);
+  for (const auto node : ring_.peers.reached()) {
+    if (is_on_trip ? layout.roams(node) : gate && ring_.is_neighbour(node, *gate) && !ring_.is_short_of_room(node))
+      carriers_.try_emplace(node, JournalSender::Uses(run_, ring_, disk_, backlog_, effects_, net_), saves_, notes_,
+                            node);
   }
 }
 

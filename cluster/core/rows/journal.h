@@ -15,16 +15,16 @@
 
 namespace kinfs::cluster {
 
-class Journal {
+class Journal : Uses<Run, const Ring, const OwnDisk, Backlog, Effects, Network> {
  public:
-  Journal(Core& core, const SaveWatch& saves) : core_(core), saves_(saves) {}
+  Journal(Uses shared, const SaveWatch& saves) : Uses(shared), saves_(saves) {}
   /// Call it after HintReplay::start.
   Result<void> start();
-  SparedBlocks& spared() { return notes_.spared; }
-  LeftEntries& left() { return notes_.left; }
+  SparedBlocks& spared() { return spared_; }
+  LeftEntries& left() { return left_; }
   /// A write takes the blocks from that row.
   void loses_blocks(const RowKey& key) {
-    if (core_.roams()) notes_.replaced_large.insert(key);
+    if (ring_.roams()) notes_.replaced_large.insert(key);
   }
   void tick();
   /// Whether nothing is under way, and nothing can be sent.
@@ -36,12 +36,13 @@ class Journal {
   void release_withheld();
   void choose_carriers();
 
-  Core& core_;
   const SaveWatch& saves_;
-  JournalNotes notes_{core_};
-  JournalSender home_{core_, saves_, notes_, std::nullopt};
+  SparedBlocks spared_{{run_, ring_, disk_, backlog_, effects_}};
+  LeftEntries left_{{run_, ring_, disk_, backlog_, effects_, net_}, spared_};
+  JournalNotes notes_{spared_, left_};
+  JournalSender home_{{run_, ring_, disk_, backlog_, effects_, net_}, saves_, notes_, std::nullopt};
   std::map<NodeId, JournalSender> carriers_;
-  bool was_on_trip_ = false;  // see Core::needs_carriers()
+  bool was_on_trip_ = false;  // see Ring::needs_carriers()
   std::optional<std::int64_t> was_slow_ms_;
   std::uint64_t withheld_after_ = 0;  // the next look begins after this hint
   bool is_whole_pass_ = false;        // no entry up to that one is left to return

@@ -30,7 +30,7 @@ constexpr std::uint64_t kNoMoreBlocks = UINT64_MAX;  // until none is under way
 
 bool JournalSender::idle() const {
   if (!rows_.empty() || !blocks_.empty() || !drops_.empty()) return false;
-  if (!core_.roams() || core_.store.hint_count(kJournal) == 0) return true;
+  if (!ring_.roams() || disk_.store.hint_count(kJournal) == 0) return true;
   const auto gate = choose_gate();
   if (!gate || (carrier_ && has_sent_all())) return true;
   return lacks_room(*gate) && !unsent_blocks(0, 1).value_or(std::vector<BlockHint>()).empty();
@@ -38,13 +38,13 @@ bool JournalSender::idle() const {
 
 /// A carrier may have the blocks already, so it is asked now and then.
 bool JournalSender::lacks_room(NodeId gate) const {
-  return carrier_ ? core_.is_short_of_room(gate) && core_.now.mono_ms < next_offer_ms_ : core_.is_full(gate);
+  return carrier_ ? ring_.is_short_of_room(gate) && run_.now.mono_ms < next_offer_ms_ : ring_.is_full(gate);
 }
 
 /// Small deltas do not wait for the line, and a neighbour would lack the bases that the gate has confirmed.
 std::optional<NodeId> JournalSender::slow_gate() const {
   if (blocks_.empty() || window_.bytes_under_way() < kSlowBytes) return std::nullopt;
-  if (core_.age_of(blocks_.begin()->second.hint.key) < kSlowBlockMs / 2) return std::nullopt;
+  if (disk_.age_of(blocks_.begin()->second.hint.key) < kSlowBlockMs / 2) return std::nullopt;
   return gate_;
 }
 
@@ -62,7 +62,7 @@ bool JournalSender::has_sent_all() const {
 }
 
 Result<std::vector<Hint>> JournalSender::unsent_rows(std::uint64_t after, std::size_t limit) const {
-  return row_cursor_.next<Hint>(after, limit, std::bind_front(&Reader::hints, &core_.store, kJournal),
+  return row_cursor_.next<Hint>(after, limit, std::bind_front(&Reader::hints, &disk_.store, kJournal),
                                 std::bind_front(&LeftEntries::has, &notes_.left));
 }
 
@@ -71,19 +71,19 @@ Result<std::vector<BlockHint>> JournalSender::unsent_blocks(std::uint64_t after,
     return notes_.left.has(sequence) ||
            std::ranges::count(drops_.drop_block_hints, sequence, &BlockHint::sequence) != 0;
   };
-  return block_cursor_.next<BlockHint>(after, limit, std::bind_front(&Reader::block_hints, &core_.store, kJournal),
+  return block_cursor_.next<BlockHint>(after, limit, std::bind_front(&Reader::block_hints, &disk_.store, kJournal),
                                        is_done);
 }
 
 /// Those that can be reached.
 std::vector<NodeId> JournalSender::receivers() const {
-  const auto& layout = core_.placement.head();
+  const auto& layout = ring_.placement.head();
   std::vector<NodeId> out;
   for (const auto node : layout.preference(0)) {
     const bool is_meant = carrier_ ? node == *carrier_ : !layout.roams(node);
-    if (node != core_.config.self && is_meant && core_.peers.healthy(node)) out.push_back(node);
+    if (node != run_.config.self && is_meant && ring_.peers.healthy(node)) out.push_back(node);
   }
-  const auto is_full = std::bind_front(&Core::is_full, &core_);
+  const auto is_full = std::bind_front(&Ring::is_full, &ring_);
   if (!std::ranges::all_of(out, is_full)) std::erase_if(out, is_full);
   return out;
 }
@@ -97,7 +97,7 @@ std::optional<NodeId> JournalSender::choose_gate() const {
   for (const auto node : near) {
     if (refused_by_.contains(node) && !all_refuse) continue;
     const auto reached = std::count_if(near.begin(), near.end(), [&](NodeId other) {
-      return other != node && contains(core_.peers.reached_by(other), node);
+      return other != node && contains(ring_.peers.reached_by(other), node);
     });
     if (reached > most || (reached == most && node == gate_)) best = node;
     most = std::max(most, reached);
@@ -109,31 +109,31 @@ CallTerms JournalSender::terms() const { return {.least_wait_ms = patience_ms_};
 
 void JournalSender::tick() {
   // The store shows these entries until the next tick, which the save asks for.
-  if (!drops_.empty() && core_.now.mono_ms >= drop_by_ms_) return save_drops();
-  if (!core_.roams() || core_.store.hint_count(kJournal) == 0) {
+  if (!drops_.empty() && run_.now.mono_ms >= drop_by_ms_) return save_drops();
+  if (!ring_.roams() || disk_.store.hint_count(kJournal) == 0) {
     rows_.cancel();
     rewind();
     sent_guards_.clear();
     blocks_.clear();
     window_ = Window(Window::kForBlocks);
     last_row_bytes_ = 0;
-    return core_.journal_moves();
+    return backlog_.journal_moves();
   }
-  if (gate_ && !core_.peers.healthy(*gate_))
+  if (gate_ && !ring_.peers.healthy(*gate_))
     std::erase_if(blocks_, [](const auto& entry) { return entry.second.call.empty(); });
-  if (core_.now.mono_ms < next_ms_) return;
+  if (run_.now.mono_ms < next_ms_) return;
   if (rows_.empty() && blocks_.empty()) gate_ = choose_gate();
   if (!gate_) remembered_.reset();
   // The next gate gets its turn only when nothing is under way.
   if (!gate_ || (refused_by_.contains(*gate_) && choose_gate() != gate_)) return;
   if (!lacks_room(*gate_)) send_blocks();
-  if (!rows_.empty() || core_.now.mono_ms < next_rows_ms_ || core_.withholding.is_returning()) return;
-  if (was_full_ || !saves_.holds_back(waits_since_ms_, core_.now.mono_ms)) send_rows();
+  if (!rows_.empty() || run_.now.mono_ms < next_rows_ms_ || backlog_.withholding.is_returning()) return;
+  if (was_full_ || !saves_.holds_back(waits_since_ms_, run_.now.mono_ms)) send_rows();
 }
 
 void JournalSender::send_blocks() {
   const auto is_open = [this] {
-    return (!core_.is_far(gate_.value()) || window_.is_open()) && !core_.block_sender.is_busy();
+    return (!ring_.is_far(gate_.value()) || window_.is_open()) && !net_.block_sender.is_busy();
   };
   for (auto it = blocks_.begin(); it != blocks_.end() && is_open();) {
     const auto block = it++;
@@ -159,15 +159,15 @@ void JournalSender::offer_block(const BlockHint& hint) {
   const auto then = [this, hint](const Response<SyncBlocksReply>& got) {
     if (!got || got->all) block_answered(hint, 0, got);
   };
-  core_.calls.ask(sent.call, *gate_, SyncBlocks{{key.volume, key.file_id, key.span, {key.hash}}, true}, terms(), then);
+  net_.calls.ask(sent.call, *gate_, SyncBlocks{{key.volume, key.file_id, key.span, {key.hash}}, true}, terms(), then);
 }
 
 void JournalSender::send_block(const BlockHint& hint) {
   auto& spared = notes_.spared;
   const bool may_spare = !carrier_ && !(remembered_ && remembered_->awaited.contains(hint.key));
   if (may_spare && spared.has_base_of(hint.key) && spared.spare(hint)) return;
-  auto block = core_.block_sender.stored(hint.key, gate_.value(), BlockSender::Order::kAsPut,
-                                         std::bind_front(&SparedBlocks::has, &spared));
+  auto block = net_.block_sender.stored(hint.key, gate_.value(), BlockSender::Order::kAsPut,
+                                        std::bind_front(&SparedBlocks::has, &spared));
   // The next patch may build on a small one. And a host reclaims no block of a file while it lacks a node of a tree.
   const bool is_large = block && block->payload()->size() > (block->patch ? kSmallPatchBytes : kLargestNodeBytes);
   if (may_spare && is_large && spared.spare(hint)) return;
@@ -176,21 +176,21 @@ void JournalSender::send_block(const BlockHint& hint) {
     remembered_.reset();
     Batch batch{.drop_block_hints = {hint}};
     spared.delivered(hint, batch);  // or it would be recalled for ever
-    return core_.save(core_.new_id(), std::move(batch));
+    return effects_.save(run_.new_id(), std::move(batch));
   }
   const auto partition = partition_of(hint.key.volume, block_partition_key(hint.key));
-  if (!carrier_) block->hint_for = core_.placement.keepers(ItemKind::kBlock, partition);
+  if (!carrier_) block->hint_for = ring_.placement.keepers(ItemKind::kBlock, partition);
   std::erase_if(block->hint_for, [&](NodeId node) {
-    return node == core_.config.self || node == *gate_ || !core_.wants_all(node, ItemKind::kBlock, partition) ||
+    return node == run_.config.self || node == *gate_ || !ring_.wants_all(node, ItemKind::kBlock, partition) ||
            notes_.has_carried(node, hint.sequence);
   });
   block->sync = true;
-  block->age_ms = core_.age_of(hint.key);
+  block->age_ms = disk_.age_of(hint.key);
   block->carry = carrier_.has_value();
   const auto bytes = block->payload()->size();
   auto& sent = blocks_[hint.sequence] = {hint};
-  core_.block_sender.send(sent.call, *gate_, std::move(*block), terms(),
-                          std::bind_front(&JournalSender::block_answered, this, hint, bytes));
+  net_.block_sender.send(sent.call, *gate_, std::move(*block), terms(),
+                         std::bind_front(&JournalSender::block_answered, this, hint, bytes));
   window_.sent(bytes);
 }
 
@@ -207,13 +207,13 @@ void JournalSender::send_rows() {
   if (!is_remembered) take_openings(limit, part);
   if (page->empty() && rows_after_ != 0) {  // those that were refused have their turn again
     rows_after_ = 0;
-    next_ms_ = core_.now.mono_ms + kPauseMs;
+    next_ms_ = run_.now.mono_ms + kPauseMs;
   }
   // The disk may have refused to drop the entry of an opening, which the cursor has passed.
   if (page->empty() && openings_.empty() && !keeps_entries() && notes_.left.empty()) row_cursor_ = {};
   if (held == 0) held_since_ms_ = 0;
-  if (held != 0 && held_since_ms_ == 0) held_since_ms_ = core_.now.mono_ms;
-  if (held > notes_.earlier_until && part.hints.empty() && core_.now.mono_ms - held_since_ms_ >= kMostHoldMs)
+  if (held != 0 && held_since_ms_ == 0) held_since_ms_ = run_.now.mono_ms;
+  if (held > notes_.earlier_until && part.hints.empty() && run_.now.mono_ms - held_since_ms_ >= kMostHoldMs)
     take_passing(held, limit, part);
   if (held != 0 && !remembered_ && rows_after_ == 0 && page->size() < limit &&
       page->back().sequence < notes_.left.first())
@@ -225,20 +225,20 @@ void JournalSender::send_rows() {
       withhold(moved, hint);
       openings_.remove(hint.key);
     }
-    core_.save(core_.new_id(), std::move(moved));
+    effects_.save(run_.new_id(), std::move(moved));
   }
   if (part.hints.empty()) {
-    next_rows_ms_ = core_.now.mono_ms + std::ssize(*page) / kEntriesPerRestMs;
+    next_rows_ms_ = run_.now.mono_ms + std::ssize(*page) / kEntriesPerRestMs;
     return;
   }
   std::vector<std::uint32_t> writes;
   for (std::uint32_t i = 0; i < part.writes.size(); ++i) writes.insert(writes.end(), part.writes[i].rows.size(), i);
   was_full_ = is_full(part);
-  next_rows_ms_ = core_.now.mono_ms + (was_full_ ? 0 : kGatherMs);
+  next_rows_ms_ = run_.now.mono_ms + (was_full_ ? 0 : kGatherMs);
   last_row_bytes_ = part.bytes;
   HandOver rows{.writes = std::move(part.writes), .sync = true, .relay = !carrier_, .carry = carrier_.has_value()};
-  core_.calls.ask(rows_, gate_.value(), std::move(rows), terms(),
-                  std::bind_front(&JournalSender::rows_answered, this, std::move(part.hints), std::move(writes)));
+  net_.calls.ask(rows_, gate_.value(), std::move(rows), terms(),
+                 std::bind_front(&JournalSender::rows_answered, this, std::move(part.hints), std::move(writes)));
 }
 
 bool JournalSender::lacks_blocks(const Put& put, bool awaits_journal) {
@@ -249,7 +249,7 @@ bool JournalSender::lacks_blocks(const Put& put, bool awaits_journal) {
 }
 
 bool JournalSender::is_full(const Part& part) const {
-  const auto most_bytes = core_.lags(gate_.value()) ? 0 : std::min(2 * last_row_bytes_, kMostRowBytes);
+  const auto most_bytes = ring_.lags(gate_.value()) ? 0 : std::min(2 * last_row_bytes_, kMostRowBytes);
   return part.is_cut || part.bytes > std::max(most_bytes, kLeastRowBytes) || part.hints.size() >= kMostRows;
 }
 
@@ -273,9 +273,9 @@ void JournalSender::Part::add(Put put) {
 
 void JournalSender::take(Put put, Part& part) {
   for (std::size_t i = 0; i < put.hints.size(); ++i) {
-    for (const auto& key : core_.withholding.guards_of(put.hints[i].key, put.write.rows[i].second)) {
+    for (const auto& key : backlog_.withholding.guards_of(put.hints[i].key, put.write.rows[i].second)) {
       const auto is_among = [&](const auto& hints) { return std::ranges::count(hints, key, &Hint::key) != 0; };
-      if (is_among(put.hints) || !core_.store.has_hint(kJournal, key)) continue;
+      if (is_among(put.hints) || !disk_.store.has_hint(kJournal, key)) continue;
       std::size_t at = 0;
       auto guard = read_put({Hint{kJournal, kAhead, key}}, at);
       if (guard.hints.empty()) continue;
@@ -313,9 +313,9 @@ JournalSender::Put JournalSender::read_put(const std::vector<Hint>& page, std::s
   bool leaves_a_version = false;
   do {
     const auto& hint = page[at++];
-    auto row = core_.store.get(hint.key);
+    auto row = disk_.store.get(hint.key);
     if (!row) continue;  // corrupt here: a read of it may yet repair it
-    if (core_.withholding.waits(hint.key, *row)) {
+    if (backlog_.withholding.waits(hint.key, *row)) {
       put.waiting.push_back(hint);
       continue;
     }
@@ -326,15 +326,15 @@ JournalSender::Put JournalSender::read_put(const std::vector<Hint>& page, std::s
     put.hints.push_back(hint);
   } while (at < page.size() && page[at].sequence == page[at - 1].sequence + 1 &&
            page[at].key.volume == put.write.volume && page[at].key.partition_key == put.write.partition_key);
-  put.is_removal = (put.is_removal || !leaves_a_version) && !put.hints.empty() && !core_.bug(PlantedBug::kRemoveFirst);
+  put.is_removal = (put.is_removal || !leaves_a_version) && !put.hints.empty() && !run_.bug(PlantedBug::kRemoveFirst);
   return put;
 }
 
 std::uint64_t JournalSender::take_in_order(const std::vector<Hint>& page, const std::vector<BlockHint>& blocks,
                                            Part& part) {
   const bool blocks_are_slow =
-      !blocks.empty() && (blocks.size() == kManyBlocks || !window_.has_grown() || core_.lags(gate_.value()) ||
-                          core_.age_of(blocks.front().key) > kSlowBlockMs);
+      !blocks.empty() && (blocks.size() == kManyBlocks || !window_.has_grown() || ring_.lags(gate_.value()) ||
+                          disk_.age_of(blocks.front().key) > kSlowBlockMs);
   const auto reach = [&](std::uint64_t sequence) {
     // Otherwise refused entries lie before the page.
     if (rows_after_ == 0) part.front = std::min(sequence, notes_.left.first());
@@ -353,13 +353,13 @@ std::uint64_t JournalSender::take_in_order(const std::vector<Hint>& page, const 
 }
 
 void JournalSender::remember(const std::vector<Hint>& page, std::uint64_t held) {
-  if (core_.now.mono_ms - remembered_ms_ < kGatherMs || notes_.spared.has_just_spared()) return;
-  remembered_ms_ = core_.now.mono_ms;
+  if (run_.now.mono_ms - remembered_ms_ < kGatherMs || notes_.spared.has_just_spared()) return;
+  remembered_ms_ = run_.now.mono_ms;
   const auto blocks = unsent_blocks(0, kMostAwaited);
   if (!blocks || blocks->size() == kMostAwaited) return;
   Remembered now;
   for (const auto& hint : *blocks) now.awaited.insert(hint.key);
-  if (core_.bug(PlantedBug::kRememberRowsAlone)) now.awaited.clear();
+  if (run_.bug(PlantedBug::kRememberRowsAlone)) now.awaited.clear();
   // Nothing is sent yet, so take() must leave no notes.
   auto sent_guards = std::exchange(sent_guards_, {});
   unopened_.swap(now.unopened);
@@ -377,14 +377,14 @@ void JournalSender::remember(const std::vector<Hint>& page, std::uint64_t held) 
 
 bool JournalSender::take_remembered(Part& part) {
   // The blocks of a replaced version are kept only for some time.
-  const std::int64_t kept_ms = core_.config.reclaim_after_ms;
-  if (core_.now.mono_ms - remembered_ms_ > (kept_ms == 0 ? kMostRememberMs : std::min(kept_ms / 4, kMostRememberMs)))
+  const std::int64_t kept_ms = run_.config.reclaim_after_ms;
+  if (run_.now.mono_ms - remembered_ms_ > (kept_ms == 0 ? kMostRememberMs : std::min(kept_ms / 4, kMostRememberMs)))
     remembered_.reset();
   if (!remembered_ || !remembered_->awaited.empty()) return false;
   auto then = std::move(*remembered_);
   remembered_.reset();
   const auto is_entry = [](const Hint& hint) { return hint.sequence != kAhead; };
-  if (core_.withholding.is_active() || std::ranges::none_of(then.part.hints, is_entry)) return false;
+  if (backlog_.withholding.is_active() || std::ranges::none_of(then.part.hints, is_entry)) return false;
   part = std::move(then.part);
   unopened_ = std::move(then.unopened);
   return true;
@@ -408,7 +408,7 @@ void JournalSender::take_passing(std::uint64_t held, std::size_t limit, Part& pa
   for (std::size_t at = 0; at < page.size() && !is_full(part);) {
     auto put = read_put(page, at);
     const auto is_guard = [&](const auto& row) {
-      return core_.withholding.guards({put.write.volume, put.write.partition_key, row.first}, row.second);
+      return backlog_.withholding.guards({put.write.volume, put.write.partition_key, row.first}, row.second);
     };
     if (put.is_removal && std::ranges::any_of(put.write.rows, is_guard)) return;
     const bool is_light = !put.has_blocks || (has_sent_blocks && !lacks_blocks(put, /*awaits_journal=*/true));
@@ -455,16 +455,16 @@ void JournalSender::block_answered(const BlockHint& hint, std::size_t bytes, con
     window_.answered(bytes, got.took_ms);
     if (remembered_) remembered_->awaited.erase(hint.key);
     if (!notes_.left.empty()) passing_after_ = 0;  // its file may pass now
-    if (drops_.empty()) drop_by_ms_ = core_.now.mono_ms + kGatherMs;
+    if (drops_.empty()) drop_by_ms_ = run_.now.mono_ms + kGatherMs;
     keeps_entries() ? block_cursor_.done(hint.sequence) : drops_.drop_block_hints.push_back(hint);
     if (!carrier_) notes_.spared.delivered(hint, drops_);
     delivered();
     // A write may wait for the room of a large block. On a line that lags, comparisons wait for all entries of blocks.
     const bool is_awaited =
-        bytes > kSmallPatchBytes || std::ranges::any_of(core_.peers.reached(), std::bind_front(&Core::lags, &core_));
-    is_awaited || drops_.drop_block_hints.size() >= kMostBlocks ? save_drops() : core_.tick_soon();
+        bytes > kSmallPatchBytes || std::ranges::any_of(ring_.peers.reached(), std::bind_front(&Ring::lags, &ring_));
+    is_awaited || drops_.drop_block_hints.size() >= kMostBlocks ? save_drops() : run_.tick_soon();
   } else {
-    if (got.error->code == Errc::kNoSpace) next_offer_ms_ = core_.now.mono_ms + kOfferAgainMs;
+    if (got.error->code == Errc::kNoSpace) next_offer_ms_ = run_.now.mono_ms + kOfferAgainMs;
     not_delivered(got);
   }
   window_.ended(bytes);
@@ -473,15 +473,15 @@ void JournalSender::block_answered(const BlockHint& hint, std::size_t bytes, con
 void JournalSender::delivered() {
   refused_by_.clear();
   obstacle_.reset();
-  patience_ms_ = core_.config.request_timeout_ms;
-  if (!carrier_) core_.journal_moves();
+  patience_ms_ = run_.config.request_timeout_ms;
+  if (!carrier_) backlog_.journal_moves();
 }
 
 void JournalSender::save_drops() {
-  core_.count(&Counters::hints_delivered, drops_.drop_hints.size() + drops_.drop_block_hints.size());
-  const auto origin = core_.new_id();
-  if (!drops_.drop_block_hints.empty()) core_.on_save_failure(origin, [this](const Error&) { rewind_blocks(); });
-  core_.save(origin, std::exchange(drops_, {}));
+  run_.count(&Counters::hints_delivered, drops_.drop_hints.size() + drops_.drop_block_hints.size());
+  const auto origin = run_.new_id();
+  if (!drops_.drop_block_hints.empty()) effects_.on_save_failure(origin, [this](const Error&) { rewind_blocks(); });
+  effects_.save(origin, std::exchange(drops_, {}));
 }
 
 bool JournalSender::not_delivered(const Outcome& got) {
@@ -490,7 +490,7 @@ bool JournalSender::not_delivered(const Outcome& got) {
     blocks_after_ = kNoMoreBlocks;
     window_.restart();
     last_row_bytes_ = 0;
-    if (core_.peers.healthy(got.from) && std::exchange(doubled_in_, core_.round()) != core_.round())
+    if (ring_.peers.healthy(got.from) && std::exchange(doubled_in_, run_.round()) != run_.round())
       patience_ms_ = std::min(2 * patience_ms_, LineLag::kMostMs);
     return false;
   }
@@ -498,7 +498,7 @@ bool JournalSender::not_delivered(const Outcome& got) {
   obstacle_ = Obstacle{got.from, *got.error};
   if (!refused_by_.contains(choose_gate().value_or(got.from))) return false;
   refused_by_.clear();
-  next_ms_ = core_.now.mono_ms + kPauseMs;
+  next_ms_ = run_.now.mono_ms + kPauseMs;
   return true;
 }
 

@@ -39,7 +39,7 @@
 #include <set>
 #include <vector>
 
-#include "cluster/core/core.h"
+#include "cluster/core/network/network.h"
 #include "cluster/core/network/window.h"
 #include "cluster/core/rows/hint_cursor.h"
 #include "cluster/core/rows/left_entries.h"
@@ -50,20 +50,19 @@ namespace kinfs::cluster {
 
 /// The facts about the entries of a journal that all of its senders share.
 struct JournalNotes {
-  explicit JournalNotes(Core& core) : spared(core), left(core, spared) {}
-  SparedBlocks spared;
-  LeftEntries left;
+  SparedBlocks& spared;
+  LeftEntries& left;
   /// Whether that carrier has taken the block with that number.
   std::function<bool(NodeId, std::uint64_t)> has_carried;
   std::uint64_t earlier_until = 0;  // entries up to this one are from before this start
   std::set<RowKey> replaced_large;  // rows that had blocks before
 };
 
-class JournalSender {
+class JournalSender : public Uses<Run, const Ring, const OwnDisk, Backlog, Effects, Network> {
  public:
   /// `carrier`: the receiver; nullopt: the near hosts.
-  JournalSender(Core& core, const SaveWatch& saves, JournalNotes& notes, std::optional<NodeId> carrier)
-      : core_(core), saves_(saves), notes_(notes), carrier_(carrier), patience_ms_(core.config.request_timeout_ms) {}
+  JournalSender(Uses shared, const SaveWatch& saves, JournalNotes& notes, std::optional<NodeId> carrier)
+      : Uses(shared), saves_(saves), notes_(notes), carrier_(carrier), patience_ms_(run_.config.request_timeout_ms) {}
   void tick();
   /// Whether nothing is under way, and nothing can be sent.
   bool idle() const;
@@ -141,7 +140,7 @@ class JournalSender {
   bool lacks_blocks(const Put& put, bool awaits_journal);
   bool is_full(const Part& part) const;
   CallTerms terms() const;
-  bool keeps_entries() const { return carrier_ && !core_.bug(PlantedBug::kTrustCarrier); }
+  bool keeps_entries() const { return carrier_ && !run_.bug(PlantedBug::kTrustCarrier); }
   /// `writes`: the index of each hint's write in the message.
   void rows_answered(const std::vector<Hint>& hints, const std::vector<std::uint32_t>& writes,
                      const Response<WriteRowsReply>& got);
@@ -152,7 +151,6 @@ class JournalSender {
   /// Chooses when and where the journal goes on. Returns whether all gates have refused.
   bool not_delivered(const Outcome& got);
 
-  Core& core_;
   const SaveWatch& saves_;
   JournalNotes& notes_;
   const std::optional<NodeId> carrier_;
@@ -161,7 +159,7 @@ class JournalSender {
   std::set<NodeId> refused_by_;  // that have refused the first of what waits
   std::optional<Obstacle> obstacle_;
   OpenCalls rows_;
-  OpeningQueue openings_{core_};
+  OpeningQueue openings_{{run_, disk_, backlog_}};
   std::optional<Remembered> remembered_;
   std::int64_t remembered_ms_ = 0;
   std::set<RowKey> unopened_;                  // the rows of the last message that lack their openings

@@ -11,14 +11,14 @@ constexpr std::size_t kLeftAskedAtOnce = 8;
 }  // namespace
 
 bool LeftEntries::can_deliver(NodeId node) const {
-  const auto is_near = [this](NodeId other) { return !core_.placement.head().roams(other); };
-  return core_.roams() && core_.peers.healthy(node) && std::ranges::any_of(core_.peers.reached_by(node), is_near);
+  const auto is_near = [this](NodeId other) { return !ring_.placement.head().roams(other); };
+  return ring_.roams() && ring_.peers.healthy(node) && std::ranges::any_of(ring_.peers.reached_by(node), is_near);
 }
 
 LeftEntries::Sender* LeftEntries::sender_for(NodeId node) {
   if (!senders_.contains(node)) {
-    if (!can_deliver(node) || core_.bug(PlantedBug::kSendCarriedToo)) return nullptr;
-    senders_[node].moved_ms = core_.now.mono_ms;
+    if (!can_deliver(node) || run_.bug(PlantedBug::kSendCarriedToo)) return nullptr;
+    senders_[node].moved_ms = run_.now.mono_ms;
   }
   return &senders_.at(node);
 }
@@ -26,7 +26,7 @@ LeftEntries::Sender* LeftEntries::sender_for(NodeId node) {
 void LeftEntries::add(NodeId sender, const BlockHint& entry) {
   auto* known = sender_for(sender);
   if (known == nullptr) return;
-  if (known->blocks.empty()) known->moved_ms = known->front_ms = core_.now.mono_ms;
+  if (known->blocks.empty()) known->moved_ms = known->front_ms = run_.now.mono_ms;
   known->blocks.emplace(entry.sequence, entry.key);
   ++known->blocks_of_files[entry.key.file_id];
 }
@@ -57,13 +57,13 @@ bool LeftEntries::has(std::uint64_t sequence) const {
 
 /// A put of this host gives the entry of a row a new number.
 bool LeftEntries::is_stored(std::uint64_t sequence) const {
-  const auto stored = core_.store.hints(kJournal, sequence - 1, 1);
+  const auto stored = disk_.store.hints(kJournal, sequence - 1, 1);
   return stored && !stored->empty() && stored->front().sequence == sequence;
 }
 
 bool LeftEntries::has_own_entry(const RowKey& key) const {
   const auto known = numbers_.find(key);
-  return core_.store.has_hint(kJournal, key) && (known == numbers_.end() || !is_stored(known->second));
+  return disk_.store.has_hint(kJournal, key) && (known == numbers_.end() || !is_stored(known->second));
 }
 
 bool LeftEntries::has_blocks_of(const Row& row) const {
@@ -82,21 +82,21 @@ void LeftEntries::arrived(const std::vector<RowsOfKey>& writes) {
       const auto known = numbers_.find(key);
       if (known == numbers_.end()) continue;
       auto& sender = senders_.at(rows_.at(known->second).sender);
-      if (sender.blocks.empty() && known->second == rows_.begin()->first) sender.moved_ms = core_.now.mono_ms;
-      core_.journal_moves();
-      const auto stored = core_.row(key);
+      if (sender.blocks.empty() && known->second == rows_.begin()->first) sender.moved_ms = run_.now.mono_ms;
+      backlog_.journal_moves();
+      const auto stored = disk_.row(key);
       if (!stored || merge(*stored, row) != row) continue;
       batch.drop_hints.push_back({kJournal, known->second, key});
       forget(key);
     }
   }
-  core_.save(core_.new_id(), std::move(batch));
+  effects_.save(run_.new_id(), std::move(batch));
 }
 
 void LeftEntries::end(Sender& sender, const BlockHint& entry) {
-  sender.moved_ms = core_.now.mono_ms;
-  core_.journal_moves();
-  if (sender.blocks.begin()->first == entry.sequence) sender.front_ms = core_.now.mono_ms;
+  sender.moved_ms = run_.now.mono_ms;
+  backlog_.journal_moves();
+  if (sender.blocks.begin()->first == entry.sequence) sender.front_ms = run_.now.mono_ms;
   sender.last_ended = std::max(sender.last_ended, entry.sequence);
   sender.blocks.erase(entry.sequence);
   if (--sender.blocks_of_files.at(entry.key.file_id) == 0) sender.blocks_of_files.erase(entry.key.file_id);
@@ -108,38 +108,38 @@ void LeftEntries::ask_owners(Sender& sender) {
     first.push_back({kJournal, it->first, it->second});
   for (const auto& entry : first) {
     const auto& key = entry.key;
-    const auto owners = core_.placement.head().owners(partition_of(key.volume, block_partition_key(key)));
+    const auto owners = ring_.placement.head().owners(partition_of(key.volume, block_partition_key(key)));
     const auto owner =
-        std::ranges::find_if(owners, [this](NodeId node) { return core_.peers.healthy(node) && !core_.is_full(node); });
+        std::ranges::find_if(owners, [this](NodeId node) { return ring_.peers.healthy(node) && !ring_.is_full(node); });
     if (owner == owners.end()) continue;
     const auto then = [this, &sender, entry](const Response<SyncBlocksReply>& got) {
       if (got && got->all) {
         Batch batch{.drop_block_hints = {entry}};
         spared_.delivered(entry, batch);
-        core_.save(core_.new_id(), std::move(batch));
+        effects_.save(run_.new_id(), std::move(batch));
       } else if (!spared_.spare(entry)) {  // else the sender spares it too
-        sender.next_ms = core_.now.mono_ms + kAskOwnersMs;
+        sender.next_ms = run_.now.mono_ms + kAskOwnersMs;
         return;
       }
       end(sender, entry);
     };
-    core_.calls.ask(sender.asked, *owner, SyncBlocks{{key.volume, key.file_id, key.span, {key.hash}}}, {}, then);
+    net_.calls.ask(sender.asked, *owner, SyncBlocks{{key.volume, key.file_id, key.span, {key.hash}}}, {}, then);
   }
 }
 
 bool LeftEntries::tick() {
   while (!rows_.empty() && !is_stored(rows_.begin()->first)) forget(RowKey(rows_.begin()->second.key));
   auto ended = std::erase_if(senders_, [this](const auto& one) {
-    return !core_.roams() || core_.needs_carriers() || !core_.peers.healthy(one.first) ||
-           core_.now.mono_ms - one.second.moved_ms > kLeftPatienceMs;
+    return !ring_.roams() || ring_.needs_carriers() || !ring_.peers.healthy(one.first) ||
+           run_.now.mono_ms - one.second.moved_ms > kLeftPatienceMs;
   });
   for (auto& [node, sender] : senders_) {
     if (!sender.asked.empty()) continue;
     // The sender has spared the blocks that later ones have passed long ago.
-    const auto until = core_.now.mono_ms - sender.front_ms > kLeftPatienceMs ? sender.last_ended : 0;
+    const auto until = run_.now.mono_ms - sender.front_ms > kLeftPatienceMs ? sender.last_ended : 0;
     for (; !sender.blocks.empty() && sender.blocks.begin()->first < until; ++ended)
       end(sender, {kJournal, sender.blocks.begin()->first, sender.blocks.begin()->second});
-    if (core_.now.mono_ms >= sender.next_ms) ask_owners(sender);
+    if (run_.now.mono_ms >= sender.next_ms) ask_owners(sender);
   }
   if (ended == 0) return false;
   std::erase_if(rows_, [this](const auto& one) { return !senders_.contains(one.second.sender); });

@@ -14,14 +14,14 @@
 #include <map>
 #include <vector>
 
-#include "cluster/core/core.h"
+#include "cluster/core/network/network.h"
 #include "cluster/core/rows/spared_blocks.h"
 
 namespace kinfs::cluster {
 
-class LeftEntries {
+class LeftEntries : Uses<Run, const Ring, const OwnDisk, Backlog, Effects, Network> {
  public:
-  LeftEntries(Core& core, SparedBlocks& spared) : core_(core), spared_(spared) {}
+  LeftEntries(Uses shared, SparedBlocks& spared) : Uses(shared), spared_(spared) {}
   /// These two are about to be saved. They do nothing unless both hosts reach a near one.
   void add(NodeId sender, const BlockHint& entry);
   void add(NodeId sender, const Hint& entry);
@@ -58,7 +58,6 @@ class LeftEntries {
   void ask_owners(Sender& sender);
   void end(Sender& sender, const BlockHint& entry);
 
-  Core& core_;
   SparedBlocks& spared_;
   std::map<NodeId, Sender> senders_;
   std::map<std::uint64_t, LeftRow> rows_;

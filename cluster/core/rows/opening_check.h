@@ -16,16 +16,16 @@
 #include <optional>
 #include <vector>
 
-#include "cluster/core/core.h"
 #include "cluster/core/leases/lease_holder.h"
+#include "cluster/core/network/network.h"
 #include "cluster/core/upkeep/anti_entropy.h"
 
 namespace kinfs::cluster {
 
-class OpeningCheck {
+class OpeningCheck : Uses<Run, const Ring, const OwnDisk, GuardRows, Effects, Network> {
  public:
-  OpeningCheck(Core& core, AntiEntropy& anti_entropy, const LeaseHolder& leases)
-      : core_(core), anti_entropy_(anti_entropy), leases_(leases) {}
+  OpeningCheck(Uses shared, AntiEntropy& anti_entropy, const LeaseHolder& leases)
+      : Uses(shared), anti_entropy_(anti_entropy), leases_(leases) {}
   void tick();
   void answer(const Message& message, const CheckOpenings& question);
   /// Adds the near hosts by which the openings that the comparison since `since_ms` has brought will be checked.
@@ -54,7 +54,6 @@ class OpeningCheck {
   void drop_checked();
   void compare_by_pass();
 
-  Core& core_;
   AntiEntropy& anti_entropy_;
   const LeaseHolder& leases_;
   std::map<NodeId, Peer> peers_;

@@ -6,18 +6,18 @@ namespace kinfs::cluster {
 
 bool OpeningQueue::read_journal() {
   constexpr std::size_t kEntriesAtOnce = 4096;
-  if (paused_in_ == core_.round()) return false;
-  const auto page = core_.store.hints(kJournal, read_until_, kEntriesAtOnce);
+  if (paused_in_ == run_.round()) return false;
+  const auto page = disk_.store.hints(kJournal, read_until_, kEntriesAtOnce);
   if (!page) return false;
   for (const auto& entry : *page) {
     read_until_ = entry.sequence;
-    if (const auto above = core_.withholding.rule()->rows_above(entry.key)) {
+    if (const auto above = backlog_.withholding.rule()->rows_above(entry.key)) {
       for (const auto& key : *above) last_below_[key] = entry.sequence;
     } else {
       last_below_any_ = entry.sequence;
     }
   }
-  if (page->size() == kEntriesAtOnce) paused_in_ = core_.round();
+  if (page->size() == kEntriesAtOnce) paused_in_ = run_.round();
   return page->size() < kEntriesAtOnce;
 }
 
@@ -27,7 +27,7 @@ bool OpeningQueue::has_unsent_below(const RowKey& key, std::uint64_t front) cons
 }
 
 bool OpeningQueue::hold_back(const RowKey& key, Row& row, std::uint64_t front) {
-  const auto* rule = core_.withholding.rule();
+  const auto* rule = backlog_.withholding.rule();
   const auto openings = rule != nullptr ? rule->openings_in(key, row) : std::vector<EventId>();
   if (openings.empty() || (read_journal() && !has_unsent_below(key, front))) return false;
   for (const auto& event : openings) row.context = without_event(row.context, event);

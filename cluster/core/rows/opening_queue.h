@@ -11,13 +11,13 @@
 #include <map>
 #include <vector>
 
-#include "cluster/core/core.h"
+#include "cluster/core/backlog/backlog.h"
 
 namespace kinfs::cluster {
 
-class OpeningQueue {
+class OpeningQueue : Uses<const Run, const OwnDisk, const Backlog> {
  public:
-  explicit OpeningQueue(const Core& core) : core_(core) {}
+  explicit OpeningQueue(Uses shared) : Uses(shared) {}
   /// Takes the openings out of `row` if they must wait, and returns whether it has done so.
   bool hold_back(const RowKey& key, Row& row, std::uint64_t front);
   /// The receiver has the row of that entry without its openings.
@@ -33,7 +33,6 @@ class OpeningQueue {
   bool read_journal();
   bool has_unsent_below(const RowKey& key, std::uint64_t front) const;
 
-  const Core& core_;
   std::map<RowKey, Hint> entries_;
   std::map<RowKey, std::uint64_t> last_below_;  // the number of the last entry below each row
   std::uint64_t last_below_any_ = 0;            // and of the last one whose place is unknown

@@ -23,11 +23,11 @@ void Outbox::forget(std::uint64_t write) {
 
 void Outbox::send(NodeId to, std::vector<Entry> entries, std::size_t bytes) {
   auto& under_way = bytes_under_way_[to];
-  if (!core_.peers.healthy(to) || (core_.is_far(to) && under_way >= kMostBytesUnderWay)) return keep_hints(to, entries);
+  if (!ring_.peers.healthy(to) || (ring_.is_far(to) && under_way >= kMostBytesUnderWay)) return keep_hints(to, entries);
   HandOver out;
   for (const auto& entry : entries) out.writes.push_back({entry.volume, entry.partition_key, *entry.rows});
   under_way += bytes;
-  core_.calls.ask(sent_, to, std::move(out), {}, [this, entries = std::move(entries), bytes](const Outcome& got) {
+  net_.calls.ask(sent_, to, std::move(out), {}, [this, entries = std::move(entries), bytes](const Outcome& got) {
     bytes_under_way_[got.from] -= bytes;
     if (!got) keep_hints(got.from, entries);
   });
@@ -35,8 +35,8 @@ void Outbox::send(NodeId to, std::vector<Entry> entries, std::size_t bytes) {
 
 void Outbox::keep_hints(NodeId to, const std::vector<Entry>& entries) {
   Batch hints;
-  for (const auto& entry : entries) core_.keep_hints(hints, to, entry.volume, entry.partition_key, *entry.rows);
-  core_.save(core_.new_id(), std::move(hints));
+  for (const auto& entry : entries) backlog_.keep_hints(hints, to, entry.volume, entry.partition_key, *entry.rows);
+  effects_.save(run_.new_id(), std::move(hints));
 }
 
 void Outbox::send_from(Queue& queue, NodeId to) {
@@ -48,14 +48,14 @@ void Outbox::send_from(Queue& queue, NodeId to) {
     if (bytes < kMostBytes) continue;
     send(to, std::exchange(part, {}), std::exchange(bytes, 0));
   }
-  if (!part.empty() && !(core_.is_far(to) && saves_.holds_back(queue.waits_since_ms, core_.now.mono_ms)))
+  if (!part.empty() && !(ring_.is_far(to) && saves_.holds_back(queue.waits_since_ms, run_.now.mono_ms)))
     send(to, std::exchange(part, {}), bytes);
   queue.entries.erase(queue.entries.begin(), queue.entries.end() - std::ssize(part));
 }
 
 void Outbox::tick() {
-  if (core_.now.mono_ms >= next_ms_) {
-    if (core_.placement.head().splits_rows()) next_ms_ = core_.now.mono_ms + kPausePerHostMs * std::ssize(queues_);
+  if (run_.now.mono_ms >= next_ms_) {
+    if (ring_.placement.head().splits_rows()) next_ms_ = run_.now.mono_ms + kPausePerHostMs * std::ssize(queues_);
     for (auto& [to, queue] : queues_) send_from(queue, to);
   }
   std::erase_if(queues_, [](const auto& entry) { return entry.second.entries.empty(); });

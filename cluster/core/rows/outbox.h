@@ -12,19 +12,19 @@
 #include <utility>
 #include <vector>
 
-#include "cluster/core/core.h"
+#include "cluster/core/network/network.h"
 #include "cluster/core/rows/save_watch.h"
 
 namespace kinfs::cluster {
 
-class Outbox {
+class Outbox : Uses<Run, const Ring, Backlog, Effects, Network> {
  public:
   struct Entry {
     VolumeId volume{};
     Bytes partition_key;
     std::shared_ptr<const std::vector<std::pair<Bytes, Row>>> rows;
   };
-  Outbox(Core& core, const SaveWatch& saves) : core_(core), saves_(saves) {}
+  Outbox(Uses shared, const SaveWatch& saves) : Uses(shared), saves_(saves) {}
   /// `write`: the id of the write that these rows belong to.
   void add(std::uint64_t write, NodeId to, Entry entry);
   /// The disk has not taken that write, in the round of add().
@@ -43,7 +43,6 @@ class Outbox {
   void send(NodeId to, std::vector<Entry> entries, std::size_t bytes);
   void keep_hints(NodeId to, const std::vector<Entry>& entries);
 
-  Core& core_;
   const SaveWatch& saves_;
   std::int64_t next_ms_ = 0;
   std::map<NodeId, Queue> queues_;

@@ -45,11 +45,11 @@ bool has_more(const Row& row, const RowPut& put) {
 WriteRowsReply PutCoordinator::look(const PutRequest& request) const {
   WriteRowsReply found;
   for (const auto& put : request.rows) {
-    auto stored = core_.row_for_round({request.volume, request.partition_key, put.sort_key});
+    auto stored = disk_.row_for_round({request.volume, request.partition_key, put.sort_key});
     if (!stored || was_done(put, *stored) || !has_more(*stored, put)) continue;
     found.unseen.emplace_back(put.sort_key, std::move(*stored));
   }
-  return core_.bug(PlantedBug::kTakeUnseen) ? WriteRowsReply{} : found;
+  return run_.bug(PlantedBug::kTakeUnseen) ? WriteRowsReply{} : found;
 }
 
 void PutCoordinator::was_kept_out(Asker asker, PutRequest request, const std::vector<WriteRowsReply>& why,
@@ -81,13 +81,13 @@ void PutCoordinator::was_kept_out(Asker asker, PutRequest request, const std::ve
     request.options.exclusive = false;
     put(asker, std::move(request));
   } else {
-    core_.answer(core_.new_id(), asker, std::move(found));
+    net_.answer(run_.new_id(), asker, std::move(found));
   }
 }
 
 void PutCoordinator::tick() {
   for (auto& [asker, request] : std::exchange(again_, {})) {
-    if (core_.now.mono_ms < asker.deadline_ms) put(asker, std::move(request));
+    if (run_.now.mono_ms < asker.deadline_ms) put(asker, std::move(request));
   }
 }
 
@@ -98,12 +98,12 @@ void PutCoordinator::put(const Asker& asker, PutRequest request, bool is_last) {
     return claims_.wait_for(*other,
                             [this, asker, request = std::move(request), is_last] { put(asker, request, is_last); });
   }
-  const auto id = core_.new_id();
+  const auto id = run_.new_id();
   const auto shard = shard_of(request.volume, request.partition_key);
-  const bool is_withheld = core_.withholding.covers(request, asker.local);
+  const bool is_withheld = backlog_.withholding.covers(request, asker.local);
   auto plan = is_withheld ? replication_.plan_alone(id, request.options.sync)
                           : replication_.plan(id, ItemKind::kRow, shard, request.options.sync);
-  if (request.options.w != 0 && !core_.bug(PlantedBug::kUsualQuorums)) {
+  if (request.options.w != 0 && !run_.bug(PlantedBug::kUsualQuorums)) {
     for (auto& owners : plan.quorums) owners.quorum = request.options.w;
   }
   const bool is_exclusive = request.options.exclusive && plan.self_keeps;
@@ -111,8 +111,8 @@ void PutCoordinator::put(const Asker& asker, PutRequest request, bool is_last) {
     auto found = look(request);
     if (!found.is_taken()) return was_kept_out(asker, std::move(request), {std::move(found)}, false);
   }
-  auto commit = Commit::of(core_, replication_, plan, request);
-  if (!commit) return core_.answer(id, asker, PutResult{.wants_blocks_first = true});
+  auto commit = Commit::of(run_, ring_, disk_, replication_, plan, request);
+  if (!commit) return net_.answer(id, asker, PutResult{.wants_blocks_first = true});
 
   // 1. Make the versions and their dots.
   auto made = make_versions(request);
@@ -121,16 +121,16 @@ void PutCoordinator::put(const Asker& asker, PutRequest request, bool is_last) {
     return hand_on_(asker, std::move(request));  // others can read it
   }
   if (!made) {
-    core_.count(&Counters::refused);
-    core_.answer(id, asker, std::move(made).error());
+    run_.count(&Counters::refused);
+    net_.answer(id, asker, std::move(made).error());
     return;
   }
-  core_.count(&Counters::puts);
-  core_.count(&Counters::put_rows, request.rows.size());
+  run_.count(&Counters::puts);
+  run_.count(&Counters::put_rows, request.rows.size());
 
   std::size_t bytes = 0;
   for (const auto& [sort_key, row] : made->states) bytes += scan_weight(sort_key, row);
-  plan.held = core_.hold(kOperationBytes + kCopies * bytes + commit->bytes());
+  plan.held = run_.hold(kOperationBytes + kCopies * bytes + commit->bytes());
   const Target target{id,
                       request.volume,
                       request.partition_key,
@@ -145,7 +145,7 @@ void PutCoordinator::put(const Asker& asker, PutRequest request, bool is_last) {
   // It is degraded in any case if it stays here, or if no owner could be asked to decide on it.
   const bool is_unsure = is_withheld || (request.options.exclusive && !is_exclusive);
   plan_answer(plan, asker, std::move(made->result), is_unsure);
-  if (is_exclusive && !is_withheld && !core_.works_alone(shard)) {  // alone, the look above has decided
+  if (is_exclusive && !is_withheld && !disk_.works_alone(shard)) {  // alone, the look above has decided
     claims_.claim(id, std::move(keys));
     contest(target, plan, asker, std::move(request));
     return replication_.begin(std::move(plan));
@@ -160,35 +160,35 @@ void PutCoordinator::put(const Asker& asker, PutRequest request, bool is_last) {
 void PutCoordinator::plan_answer(Replication::Plan& plan, const Asker& asker, PutResult result, bool is_unsure) {
   plan.answer = [this, asker, is_unsure, result = std::move(result)](std::uint64_t origin, bool degraded) mutable {
     degraded |= is_unsure;
-    if (degraded) core_.count(&Counters::degraded_puts);
+    if (degraded) run_.count(&Counters::degraded_puts);
     result.degraded = degraded;
-    core_.answer(origin, asker, result);
+    net_.answer(origin, asker, result);
   };
-  plan.fail = [this, asker](const Error& error) { core_.answer(core_.new_id(), asker, error); };
+  plan.fail = [this, asker](const Error& error) { net_.answer(run_.new_id(), asker, error); };
 }
 
 /// Step 2: saves the rows, with the hints that nobody else can keep.
 void PutCoordinator::save(const Target& target, const Replication::Plan& plan, Batch batch, std::uint64_t origin) {
-  target.commit.save(core_, origin, batch);
+  target.commit.save(run_, backlog_, effects_, origin, batch);
   hint(target, batch, replication_.hinted_here(plan.preference, plan.keepers));
-  core_.save(origin, std::move(batch), target.writer);
+  effects_.save(origin, std::move(batch), target.writer);
 }
 
 void PutCoordinator::hint(const Target& target, Batch& batch, const std::vector<NodeId>& keepers) {
   const auto keeps_place = [&](const auto& row) {
-    return core_.withholding.keeps_place(target.key(row.first), row.second);
+    return backlog_.withholding.keeps_place(target.key(row.first), row.second);
   };
   for (const auto keeper : keepers) {
-    target.commit.hint_owner(core_, keeper, batch);
+    target.commit.hint_owner(backlog_, keeper, batch);
     if (keeper == kJournal && std::ranges::all_of(*target.rows, keeps_place)) continue;
-    core_.begin_hints_of_put();
-    core_.keep_hints(batch, keeper, target.volume, target.partition_key, *target.rows);
+    backlog_.begin_hints_of_put();
+    backlog_.keep_hints(batch, keeper, target.volume, target.partition_key, *target.rows);
   }
 }
 
 void PutCoordinator::confirm(const Target& target, std::uint64_t origin) {
   if (!target.sync) return replication_.confirmed_here(target.id);
-  core_.after_sync(origin, [this, id = target.id] { replication_.confirmed_here(id); });
+  effects_.after_sync(origin, [this, id = target.id] { replication_.confirmed_here(id); });
 }
 
 /// Step 3: what is sent to the other hosts, in parallel.
@@ -196,11 +196,11 @@ void PutCoordinator::describe(const Target& target, const std::vector<Row>& befo
   plan.body = [target](std::vector<NodeId> hint_for) -> Body {
     return WriteRows{target.volume, target.partition_key, *target.rows, target.sync, std::move(hint_for)};
   };
-  auto values = core_.roams() ? std::vector<ValuePatch>() : make_value_patches(before, *target.rows);
+  auto values = ring_.roams() ? std::vector<ValuePatch>() : make_value_patches(before, *target.rows);
   if (!values.empty() || !target.commit.empty()) {
     plan.body_for_owner = [this, target, values = std::move(values)](bool is_whole) -> Body {
       WriteRows out{target.volume, target.partition_key, *target.rows, target.sync};
-      out.blocks = target.commit.to_send(core_.store, is_whole);
+      out.blocks = target.commit.to_send(disk_.store, is_whole);
       if (!is_whole) pack_values(out, values);
       return out;
     };
@@ -210,7 +210,7 @@ void PutCoordinator::describe(const Target& target, const std::vector<Row>& befo
   plan.keep_hints = [this, target](std::uint64_t origin, const std::vector<NodeId>& keepers) {
     Batch hints;
     hint(target, hints, keepers);
-    core_.save(origin, std::move(hints));
+    effects_.save(origin, std::move(hints));
   };
 }
 
@@ -220,12 +220,12 @@ void PutCoordinator::contest(const Target& target, Replication::Plan& plan, cons
   raise_to_majority(plan.quorums);
   const auto shared = std::make_shared<const PutRequest>(std::move(request));
   plan.look_here = [this, shared, shard]() -> std::optional<WriteRowsReply> {
-    if (core_.lacks(shard)) return std::nullopt;
-    return core_.bug(PlantedBug::kLookOnce) ? WriteRowsReply{} : look(*shared);
+    if (disk_.lacks(shard)) return std::nullopt;
+    return run_.bug(PlantedBug::kLookOnce) ? WriteRowsReply{} : look(*shared);
   };
   plan.stands = [this, target](const Replication::Plan& now, std::uint64_t origin) -> Result<void> {
     Batch batch;
-    auto merged = merge_into_store(core_, target.volume, target.partition_key, *target.rows, batch);
+    auto merged = merge_into_store(run_, disk_, target.volume, target.partition_key, *target.rows, batch);
     if (merged) {
       save(target, now, std::move(batch), origin);
       confirm(target, origin);
@@ -234,7 +234,7 @@ void PutCoordinator::contest(const Target& target, Replication::Plan& plan, cons
     return merged;
   };
   plan.left_open = [this, shard] {
-    if (!core_.bug(PlantedBug::kVouchForContested)) core_.vouch_no_more(shard);
+    if (!run_.bug(PlantedBug::kVouchForContested)) disk_.vouch_no_more(shard);
   };
   plan.kept_out = [this, id = target.id, asker, shared](const std::vector<WriteRowsReply>& why, bool perhaps_put) {
     claims_.release(id);
@@ -248,16 +248,16 @@ Result<PutCoordinator::Made> PutCoordinator::make_versions(const PutRequest& req
   for (const auto& put : request.rows) {
     if (!named.insert(put.sort_key).second) return fail(Errc::kInvalid, "a put names one row twice");
     const RowKey key{request.volume, request.partition_key, put.sort_key};
-    auto stored = core_.row_for_round(key);
+    auto stored = disk_.row_for_round(key);
     if (!stored) return pass(std::move(stored));
     Row row = *stored;
     auto result = make_row(request.volume, shard_of(request.volume, request.partition_key), put, row);
     if (!result) return pass(std::move(result));
-    for (const auto& event : core_.openings.hidden_in(key, row, /*is_by_quorum=*/false)) {
+    for (const auto& event : guards_.openings.hidden_in(key, row, /*is_by_quorum=*/false)) {
       if (!put.base.context.covers(event)) result->context = without_event(result->context, event);
     }
     if (stored->has_blocks() && !row.has_blocks()) journal_.loses_blocks(key);
-    if (!core_.bug(PlantedBug::kSendMidSave)) saves_.note(key, stored->is_live(), row.is_live(), core_.now.mono_ms);
+    if (!run_.bug(PlantedBug::kSendMidSave)) saves_.note(key, stored->is_live(), row.is_live(), run_.now.mono_ms);
     if (row != *stored) made.changed.emplace_back(put.sort_key, row);
     made.states.emplace_back(put.sort_key, std::move(row));
     made.before.push_back(std::move(*stored));
@@ -325,38 +325,38 @@ Result<PutRowResult> PutCoordinator::make_row(VolumeId volume, Shard shard, cons
   // A put that replaces one of many versions leaves as many as there were.
   before.versions = std::max(before.versions, put.base.versions.size() + std::min<std::size_t>(1, put.add.size()));
   Row base = put.base;
-  if (core_.bug(PlantedBug::kPrefixSupersede)) base.versions.clear();
-  row = merge(FlooredRow{row, core_.floor(shard)}, FlooredRow{base, {}}, core_.dots.dates());
-  core_.observe(row);
+  if (run_.bug(PlantedBug::kPrefixSupersede)) base.versions.clear();
+  row = merge(FlooredRow{row, disk_.floor(shard)}, FlooredRow{base, {}}, disk_.dots.dates());
+  disk_.observe(row);
   PutRowResult result;
   for (std::size_t i = 0; i < put.add.size(); ++i) {
     const auto& version = put.add[i];
-    const auto* earlier = earlier_attempt(row, version, version.facts.empty() || core_.bug(PlantedBug::kReuseIsRetry));
+    const auto* earlier = earlier_attempt(row, version, version.facts.empty() || run_.bug(PlantedBug::kReuseIsRetry));
     if (earlier != nullptr || (row.context.covers(version.event) && !row.has_event(version.event))) {
       // A retry: the same event keeps the dot it has, or has been superseded since. Both mean that it is done.
-      core_.count(&Counters::retries_collapsed);
+      run_.count(&Counters::retries_collapsed);
       result.added.push_back(earlier == nullptr ? Dot{} : earlier->dot);
       result.clocks.push_back(earlier == nullptr ? Hlc{} : earlier->hlc);
       continue;
     }
-    auto dot = core_.dots.next();
+    auto dot = disk_.dots.next();
     if (!dot) return fail(Errc::kBusy, "this host is still preparing its disk for writes; try again");
     auto made = version;
     // One that was tried again for that long: with its old clock it would be taken for what was removed long ago.
     if (made.hlc <= horizon_.limit()) {
-      made.hlc = std::max({core_.next_clock(), Hlc{horizon_.limit().value + 1}, Hlc{row.latest().value + 1}});
+      made.hlc = std::max({run_.next_clock(), Hlc{horizon_.limit().value + 1}, Hlc{row.latest().value + 1}});
     }
-    if (core_.bug(PlantedBug::kRetryIsNewEvent)) made.event = {ClientId{dot->counter}, 1, dot->counter};
-    auto dot_after = core_.dots.vouches_from(shard, row.context.counter_of(core_.config.self));
+    if (run_.bug(PlantedBug::kRetryIsNewEvent)) made.event = {ClientId{dot->counter}, 1, dot->counter};
+    auto dot_after = disk_.dots.vouches_from(shard, row.context.counter_of(run_.config.self));
     if (!horizon_.can_date()) {
-      core_.save(core_.new_id(), {.meta = core_.dots.note_undated()});
+      effects_.save(run_.new_id(), {.meta = disk_.dots.note_undated()});
       dot->counter += Dot::kFirstUndated;
       dot_after += Dot::kFirstUndated;
     }
     auto event_after = made.event.sequence - 1;
     if (i < put.previous.size()) event_after = std::min(event_after, put.previous[i]);
-    if (core_.bug(PlantedBug::kVouchForUnseenEvents)) event_after = 0;
-    core_.observe_clock(made.hlc);
+    if (run_.bug(PlantedBug::kVouchForUnseenEvents)) event_after = 0;
+    run_.observe_clock(made.hlc);
     result.clocks.push_back(made.hlc);
     add_version(row, std::move(made), *dot, dot_after, event_after);
     result.added.push_back(*dot);
@@ -365,9 +365,9 @@ Result<PutRowResult> PutCoordinator::make_row(VolumeId volume, Shard shard, cons
   result.context = row.context;
   result.gone = row.gone;
   for (const auto& v : row.versions) result.live.push_back(v.dot);
-  if (row.versions.size() > 1) core_.count(&Counters::siblings_made);
+  if (row.versions.size() > 1) run_.count(&Counters::siblings_made);
   const auto live = std::ranges::count(row.versions, false, &Version::tombstone);  // each hard link is a marker
-  if (static_cast<std::size_t>(live) >= kManySiblings) core_.count(&Counters::puts_beside_many);
+  if (static_cast<std::size_t>(live) >= kManySiblings) run_.count(&Counters::puts_beside_many);
   return result;
 }
 

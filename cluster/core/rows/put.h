@@ -16,12 +16,12 @@
 
 namespace kinfs::cluster {
 
-class PutCoordinator {
+class PutCoordinator : Uses<Run, const Ring, OwnDisk, Backlog, const GuardRows, Effects, Network> {
  public:
   /// `hand_on` is called with the put of an own client when a row is damaged here, so that another owner does it.
-  PutCoordinator(Core& core, Replication& replication, Claims& claims, const Horizon& horizon, Journal& journal,
+  PutCoordinator(Uses shared, Replication& replication, Claims& claims, const Horizon& horizon, Journal& journal,
                  SaveWatch& saves, std::function<void(const Asker&, PutRequest)> hand_on)
-      : core_(core),
+      : Uses(shared),
         replication_(replication),
         claims_(claims),
         horizon_(horizon),
@@ -63,7 +63,6 @@ class PutCoordinator {
   WriteRowsReply look(const PutRequest& request) const;
   void was_kept_out(Asker asker, PutRequest request, const std::vector<WriteRowsReply>& why, bool perhaps_put);
 
-  Core& core_;
   Replication& replication_;
   Claims& claims_;
   const Horizon& horizon_;

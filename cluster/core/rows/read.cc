@@ -39,71 +39,71 @@ std::size_t bytes_of(const RowPage& page) {
 }  // namespace
 
 void ReadCoordinator::get(const Asker& asker, GetRequest request) {
-  core_.count(&Counters::gets);
+  run_.count(&Counters::gets);
   begin(asker, std::move(request));
 }
 
 void ReadCoordinator::scan(const Asker& asker, ScanRequest request) {
-  core_.count(&Counters::scans);
+  run_.count(&Counters::scans);
   begin(asker, std::move(request));
 }
 
 void ReadCoordinator::begin(const Asker& asker, std::variant<GetRequest, ScanRequest> request) {
-  const auto id = core_.new_id();
+  const auto id = run_.new_id();
   UnderWay op;
   op.asker = asker;
   op.request = std::move(request);
   const auto shard = shard_of(volume_of(op.request), partition_key_of(op.request));
-  const auto& layout = core_.placement.reading();
+  const auto& layout = ring_.placement.reading();
   const auto owners = layout.owners(shard);
   op.layout = layout.id();
   op.owners.assign(owners.begin(), owners.end());
   const auto keepers = layout.keepers(ItemKind::kRow, shard);
   op.keepers.assign(keepers.begin(), keepers.end());
   const auto* get = std::get_if<GetRequest>(&op.request);
-  const bool names_r = get != nullptr && get->r != 0 && !core_.bug(PlantedBug::kUsualQuorums);
-  op.quorum = names_r ? get->r : core_.placement.read_quorum();
+  const bool names_r = get != nullptr && get->r != 0 && !run_.bug(PlantedBug::kUsualQuorums);
+  op.quorum = names_r ? get->r : ring_.placement.read_quorum();
   // Where rows may be missing, those that are here are shown, and count for nothing.
-  const bool has_all = !core_.lacks(shard);
-  const bool is_current = op.quorum <= core_.placement.read_quorum() && is_leased(core_, volume_of(op.request)) &&
+  const bool has_all = !disk_.lacks(shard);
+  const bool is_current = op.quorum <= ring_.placement.read_quorum() && is_leased(run_, ring_, volume_of(op.request)) &&
                           leases_.current_for_ms() > 0;
-  const bool alone = is_current || core_.works_alone(shard);
-  const bool owner = (alone || layout.owns(core_.config.self, shard)) && has_all;
-  op.keeps = !owner && has_all && core_.placement.head().keeps(core_.config.self, ItemKind::kRow, shard);
-  op.asked_ms = core_.now.mono_ms;
-  std::int64_t timeout_ms = core_.config.request_timeout_ms;
+  const bool alone = is_current || disk_.works_alone(shard);
+  const bool owner = (alone || layout.owns(run_.config.self, shard)) && has_all;
+  op.keeps = !owner && has_all && ring_.placement.head().keeps(run_.config.self, ItemKind::kRow, shard);
+  op.asked_ms = run_.now.mono_ms;
+  std::int64_t timeout_ms = run_.config.request_timeout_ms;
   for (const auto keeper : op.keepers) {
-    if (!core_.is_far(keeper)) timeout_ms = std::max<std::int64_t>(timeout_ms, core_.timeout_ms(keeper));
+    if (!ring_.is_far(keeper)) timeout_ms = std::max<std::int64_t>(timeout_ms, ring_.timeout_ms(keeper));
   }
-  if (core_.roams() && !alone) {
+  if (ring_.roams() && !alone) {
     // The asker must still get the degraded answer.
     timeout_ms = std::max(timeout_ms, std::min(kFarTimeoutMs, (op.asker.deadline_ms - op.asked_ms) * 4 / 5));
     auto* scan = std::get_if<ScanRequest>(&op.request);
     if (scan != nullptr) scan->limit.bytes = std::min(scan->limit.bytes, kFarPageBytes);
   }
-  op.deadline_ms = std::min(op.asker.deadline_ms, core_.now.mono_ms + timeout_ms);
+  op.deadline_ms = std::min(op.asker.deadline_ms, run_.now.mono_ms + timeout_ms);
   const bool here = read_here(op, owner, alone);
   if (alone && here) {
-    core_.count(&Counters::leased_reads, is_current ? 1 : 0);
-    op.owners = op.keepers = {core_.config.self};
+    run_.count(&Counters::leased_reads, is_current ? 1 : 0);
+    op.owners = op.keepers = {run_.config.self};
     op.quorum = 1;
   }
   op.keeps = op.keeps && here;
-  op.has_all = here && has_all && layout.keeps(core_.config.self, ItemKind::kRow, shard);
-  op.held = core_.hold(kOperationBytes + (op.found.empty() ? 0 : bytes_of(op.found.front().page)));
+  op.has_all = here && has_all && layout.keeps(run_.config.self, ItemKind::kRow, shard);
+  op.held = run_.hold(kOperationBytes + (op.found.empty() ? 0 : bytes_of(op.found.front().page)));
 
   // 1. Ask the N-1 highest-ranked healthy nodes for their versions, N when there is nothing to read here: as many of
   // them as the quorum takes.
   // Without anti-entropy reads are all that brings replicas together.
-  const bool brings_together = core_.config.compare_interval_ms == 0;
+  const bool brings_together = run_.config.compare_interval_ms == 0;
   const auto& asked = brings_together ? op.keepers : op.owners;
-  choose(op, shard, asked.size() - (here && contains(asked, core_.config.self) && has_all ? 1 : 0));
+  choose(op, shard, asked.size() - (here && contains(asked, run_.config.self) && has_all ? 1 : 0));
   op.ahead = forwarder_.hosts_ahead();
   std::erase_if(op.ahead, [&op](NodeId node) { return !contains(op.keepers, node); });
   for (const auto node : op.ahead) {
     if (!contains(op.more, node)) op.more.push_back(node);
   }
-  const bool all = brings_together || core_.random() % kAskAllOneIn == 0 || !op.ahead.empty();
+  const bool all = brings_together || run_.random() % kAskAllOneIn == 0 || !op.ahead.empty();
   const std::size_t needed = op.quorum - (here && owner ? 1 : 0);
   while (!op.more.empty() && (all || op.pending.size() < needed)) {
     const auto node = op.more.front();
@@ -118,12 +118,12 @@ void ReadCoordinator::begin(const Asker& asker, std::variant<GetRequest, ScanReq
 /// away, and come last, unless only reads repair them.
 void ReadCoordinator::choose(UnderWay& op, Shard shard, std::size_t others) {
   const auto is_owner = [&](NodeId n) { return std::find(op.owners.begin(), op.owners.end(), n) != op.owners.end(); };
-  const auto& layout = core_.placement.reading();
+  const auto& layout = ring_.placement.reading();
   for (const bool roaming : {false, true}) {
     for (const auto node : layout.preference(shard)) {
       if (op.more.size() == others) break;
-      const bool may_answer = node != core_.config.self && core_.peers.healthy(node);
-      const bool comes_last = layout.roams(node) && core_.config.compare_interval_ms != 0;
+      const bool may_answer = node != run_.config.self && ring_.peers.healthy(node);
+      const bool comes_last = layout.roams(node) && run_.config.compare_interval_ms != 0;
       if (may_answer && comes_last == roaming) op.more.push_back(node);
     }
   }
@@ -136,12 +136,12 @@ void ReadCoordinator::choose(UnderWay& op, Shard shard, std::size_t others) {
 
 void ReadCoordinator::ask(std::uint64_t id, UnderWay& op, NodeId node) {
   const auto known = op.told ? op.known : std::nullopt;
-  const auto left_ms = op.deadline_ms - core_.now.mono_ms;
-  const auto ttl_ms = std::max<std::int64_t>(core_.config.request_timeout_ms, left_ms);
+  const auto left_ms = op.deadline_ms - run_.now.mono_ms;
+  const auto ttl_ms = std::max<std::int64_t>(run_.config.request_timeout_ms, left_ms);
   const auto send = [&](auto question) {
-    core_.calls.ask(op.pending, node, std::move(question),
-                    {.id = id, .wait_ms = left_ms, .ttl_ms = ttl_ms, .layout = op.layout},
-                    [this, id](const auto& got) { this->answered(id, got); });
+    net_.calls.ask(op.pending, node, std::move(question),
+                   {.id = id, .wait_ms = left_ms, .ttl_ms = ttl_ms, .layout = op.layout},
+                   [this, id](const auto& got) { this->answered(id, got); });
   };
   if (const auto* get = std::get_if<GetRequest>(&op.request))
     return send(ReadRow{RowKey{get->volume, get->partition_key, get->sort_key}, known});
@@ -150,29 +150,29 @@ void ReadCoordinator::ask(std::uint64_t id, UnderWay& op, NodeId node) {
 }
 
 void ReadCoordinator::ask_rest(std::uint64_t id, UnderWay& op) {
-  const bool in_time = core_.now.mono_ms < op.deadline_ms;
+  const bool in_time = run_.now.mono_ms < op.deadline_ms;
   for (const auto node : std::exchange(op.more, {})) {
-    if (in_time && core_.peers.healthy(node)) ask(id, op, node);
+    if (in_time && ring_.peers.healthy(node)) ask(id, op, node);
   }
 }
 
 bool ReadCoordinator::read_here(UnderWay& op, bool owner, bool alone) {
   const auto shard = shard_of(volume_of(op.request), partition_key_of(op.request));
-  Found here{core_.config.self, owner, false, {}, {}, core_.floor(shard)};
-  here.lacks = core_.keeps(ItemKind::kRow, shard) && core_.lacks(shard);
+  Found here{run_.config.self, owner, false, {}, {}, disk_.floor(shard)};
+  here.lacks = ring_.keeps(ItemKind::kRow, shard) && disk_.lacks(shard);
   const auto* get = std::get_if<GetRequest>(&op.request);
   if (get == nullptr || get->sort_key.empty()) {
-    const auto stat = core_.store.stat(volume_of(op.request), partition_key_of(op.request));
+    const auto stat = disk_.store.stat(volume_of(op.request), partition_key_of(op.request));
     if (!stat) return false;
     here.stat = *stat;
   }
   if (get != nullptr) {
-    auto row = core_.row({get->volume, get->partition_key, get->sort_key});
+    auto row = disk_.row({get->volume, get->partition_key, get->sort_key});
     if (!row) return false;  // what is corrupt here is never served; the others have it
     if (!row->empty()) here.page.rows.emplace_back(get->sort_key, std::move(*row));
   } else {
     const auto& scan = std::get<ScanRequest>(op.request);
-    auto page = core_.store.scan(scan.volume, scan.partition_key, scan.from, scan.limit);
+    auto page = disk_.store.scan(scan.volume, scan.partition_key, scan.from, scan.limit);
     if (!page) return false;
     here.page = std::move(*page);
   }
@@ -187,7 +187,7 @@ template <class T>
 void ReadCoordinator::answered(std::uint64_t id, const Response<T>& got) {
   auto& op = under_way_.at(id);
   // A later round could save these rows. A full disk saves none, and its host must still be able to read.
-  const auto unguarded = core_.guards.obstacle();
+  const auto unguarded = guards_.obstacle();
   if (!got || (got->same && !op.told) || (unguarded && unguarded->code == Errc::kBusy)) return go_on_without(id);
   took(got.from, got.took_ms);
   Found found{got.from, false, got->same, {}, got->stat, horizon_.believed(got->floor), got->lacks};
@@ -214,7 +214,7 @@ void ReadCoordinator::answered(std::uint64_t id, const Response<T>& got) {
 void ReadCoordinator::go_on_without(std::uint64_t id) {
   auto& op = under_way_.at(id);
   // Owners refuse a layout that they have left behind while the question was on its way.
-  const bool is_outdated = op.layout != core_.placement.reading().id() && core_.now.mono_ms < op.deadline_ms;
+  const bool is_outdated = op.layout != ring_.placement.reading().id() && run_.now.mono_ms < op.deadline_ms;
   if (op.answered || !op.pending.empty() || !is_outdated) return settle(id);
   auto old = std::move(under_way_.extract(id).mapped());
   begin(old.asker, std::move(old.request));
@@ -249,7 +249,7 @@ void ReadCoordinator::settle(std::uint64_t id) {
     op.answered = true;
     ++answered_;
     // A later read here must show the same, whichever replicas it asks.
-    if (!core_.bug(PlantedBug::kShowBeforeKept)) repair(op, core_.config.self);
+    if (!run_.bug(PlantedBug::kShowBeforeKept)) repair(op, run_.config.self);
     answer(id, op, !quorum);
   }
   if (!op.pending.empty()) return;
@@ -263,17 +263,17 @@ void ReadCoordinator::settle(std::uint64_t id) {
 bool ReadCoordinator::has_replica(const UnderWay& op) const {
   // It may own it no more since it was asked.
   const auto shard = shard_of(volume_of(op.request), partition_key_of(op.request));
-  if (!core_.keeps(ItemKind::kRow, shard) || !op.asker.local) return false;
-  if (core_.lacks(shard)) {
-    const auto others = core_.placement.others_with(shard, core_.config.self);
+  if (!ring_.keeps(ItemKind::kRow, shard) || !op.asker.local) return false;
+  if (disk_.lacks(shard)) {
+    const auto others = ring_.placement.others_with(shard, run_.config.self);
     const auto have_answered = std::all_of(others.begin(), others.end(), [&](NodeId node) {
       return std::any_of(op.found.begin(), op.found.end(), [&](const Found& f) { return f.node == node && !f.lacks; });
     });
-    return have_answered || core_.has_what_is_in_reach(shard);
+    return have_answered || disk_.has_what_is_in_reach(shard);
   }
-  const auto& history = core_.placement.history();
-  const auto role = history.head().roles.find(core_.config.self);
-  if (!op.keeps || is_member(history.base(), core_.config.self) || role == history.head().roles.end()) {
+  const auto& history = ring_.placement.history();
+  const auto role = history.head().roles.find(run_.config.self);
+  if (!op.keeps || is_member(history.base(), run_.config.self) || role == history.head().roles.end()) {
     return op.has_all;
   }
   const auto admitted_by = role->second.part_said.by;
@@ -283,39 +283,39 @@ bool ReadCoordinator::has_replica(const UnderWay& op) const {
 
 // 3. Reconcile causally. 4. Return every concurrent version and one context.
 void ReadCoordinator::answer(std::uint64_t id, UnderWay& op, bool degraded) {
-  if (degraded) core_.count(&Counters::degraded_reads);
+  if (degraded) run_.count(&Counters::degraded_reads);
   PartitionStat stat;
   for (const auto& found : op.found) stat = std::max(stat, found.stat);
   // When all replicas have answered alike, the first page can be moved out: repair needs it no more.
   const auto pages = differing(op);
   const bool last = pages.size() == 1 && op.pending.empty();
-  auto page = last ? std::move(op.found.front().page) : reconcile(pages, core_.dots.dates());
-  for (const auto& [sort_key, row] : page.rows) core_.observe(row);
-  if (!page.rows.empty() && !core_.openings.all().empty()) {  // the own row of a directory comes first
+  auto page = last ? std::move(op.found.front().page) : reconcile(pages, disk_.dots.dates());
+  for (const auto& [sort_key, row] : page.rows) disk_.observe(row);
+  if (!page.rows.empty() && !guards_.openings.all().empty()) {  // the own row of a directory comes first
     auto& [sort_key, row] = page.rows.front();
     const RowKey key{volume_of(op.request), partition_key_of(op.request), sort_key};
-    const bool is_by_quorum = !degraded && !core_.works_alone(shard_of(key.volume, key.partition_key));
-    for (const auto& event : core_.openings.hidden_in(key, row, is_by_quorum))
+    const bool is_by_quorum = !degraded && !disk_.works_alone(shard_of(key.volume, key.partition_key));
+    for (const auto& event : guards_.openings.hidden_in(key, row, is_by_quorum))
       row.context = without_event(row.context, event);
   }
-  const bool may_conclude_absence = !degraded || has_replica(op) || core_.bug(PlantedBug::kConcludeAbsence);
+  const bool may_conclude_absence = !degraded || has_replica(op) || run_.bug(PlantedBug::kConcludeAbsence);
   if (std::holds_alternative<GetRequest>(op.request)) {
     auto row = merged_row(page);
     if (row.empty() && !may_conclude_absence) {
-      return core_.answer(id, op.asker,
-                          Error{Errc::kUnavailable,
-                                "too few hosts that keep this key can be reached to say "
-                                "whether it exists; see 'kinfs status'"});
+      return net_.answer(id, op.asker,
+                         Error{Errc::kUnavailable,
+                               "too few hosts that keep this key can be reached to say "
+                               "whether it exists; see 'kinfs status'"});
     }
-    return core_.answer(id, op.asker, GetResult{std::move(row), stat, degraded});
+    return net_.answer(id, op.asker, GetResult{std::move(row), stat, degraded});
   }
   if (!may_conclude_absence) {
-    return core_.answer(id, op.asker,
-                        Error{Errc::kUnavailable,
-                              "too few hosts that keep this directory can be reached to list "
-                              "all of it; see 'kinfs status'"});
+    return net_.answer(id, op.asker,
+                       Error{Errc::kUnavailable,
+                             "too few hosts that keep this directory can be reached to list "
+                             "all of it; see 'kinfs status'"});
   }
-  core_.answer(id, op.asker, ScanResult{std::move(page.rows), page.complete, stat, degraded});
+  net_.answer(id, op.asker, ScanResult{std::move(page.rows), page.complete, stat, degraded});
 }
 
 /// Each of what was found once, with the greatest floor of those who have it.
@@ -335,35 +335,36 @@ std::vector<FlooredPage> ReadCoordinator::differing(const UnderWay& op) const {
 void ReadCoordinator::repair(const UnderWay& op, std::optional<NodeId> only) {
   const auto pages = differing(op);
   if (pages.size() < 2) return;
-  const auto merged = reconcile(pages, core_.dots.dates());
+  const auto merged = reconcile(pages, disk_.dots.dates());
   for (const auto& found : op.found) {
-    const bool keeps_here = op.keeps && !core_.bug(PlantedBug::kSuccessorForgets);
+    const bool keeps_here = op.keeps && !run_.bug(PlantedBug::kSuccessorForgets);
     const bool keeps =
-        found.lacks || contains(op.keepers, found.node) || (keeps_here && found.node == core_.config.self);
+        found.lacks || contains(op.keepers, found.node) || (keeps_here && found.node == run_.config.self);
     if (!keeps || (only && found.node != *only)) continue;  // a stand-in hands its hints over and keeps nothing
     std::map<ByteView, const Row*> has;
     for (const auto& [sort_key, row] : (found.same ? op.found.front() : found).page.rows) has.emplace(sort_key, &row);
     std::vector<std::pair<Bytes, Row>> behind;
     for (const auto& [sort_key, row] : merged.rows) {
       const auto it = has.find(sort_key);
-      if (it == has.end() && core_.bug(PlantedBug::kSkipAbsentRepair)) continue;
+      if (it == has.end() && run_.bug(PlantedBug::kSkipAbsentRepair)) continue;
       if (it != has.end() && *it->second == row) continue;
       const RowKey key{volume_of(op.request), partition_key_of(op.request), sort_key};
-      if (found.node == core_.config.self || !core_.withholding.covers(key)) behind.emplace_back(sort_key, row);
+      if (found.node == run_.config.self || !backlog_.withholding.covers(key)) behind.emplace_back(sort_key, row);
     }
     if (behind.empty()) continue;
     const auto rows = behind.size();
-    const auto id = core_.new_id();
+    const auto id = run_.new_id();
     WriteRows write{volume_of(op.request), partition_key_of(op.request), std::move(behind), false, {}};
-    if (found.node == core_.config.self) {
+    if (found.node == run_.config.self) {
       Batch batch;
       // Merged anew: this node may have taken more since it was read for this get.
-      if (!merge_into_store(core_, write.volume, write.partition_key, write.rows, batch) || batch.empty()) continue;
-      core_.save(id, std::move(batch));
+      if (!merge_into_store(run_, disk_, write.volume, write.partition_key, write.rows, batch) || batch.empty())
+        continue;
+      effects_.save(id, std::move(batch));
     } else {
-      core_.send(id, found.node, id, core_.config.request_timeout_ms, std::move(write));
+      net_.send(id, found.node, id, run_.config.request_timeout_ms, std::move(write));
     }
-    core_.count(&Counters::repairs, rows);
+    run_.count(&Counters::repairs, rows);
   }
 }
 
@@ -374,12 +375,12 @@ void ReadCoordinator::tick() {
     std::int64_t usual = 0;
     for (const auto node : op.pending.peers()) usual = std::max(usual, usual_ms(node));
     const auto patience_ms = std::min(std::max(kLateMs, 3 * usual), (op.deadline_ms - op.asked_ms) / kLateShare);
-    if (core_.now.mono_ms - op.asked_ms >= patience_ms) slow.push_back(id);
+    if (run_.now.mono_ms - op.asked_ms >= patience_ms) slow.push_back(id);
   }
   std::sort(slow.begin(), slow.end());  // the order of a hash table must not decide what a simulation does
   for (const auto id : slow) {
     auto& op = under_way_.at(id);
-    for (const auto node : op.pending.peers()) took(node, core_.now.mono_ms - op.asked_ms);
+    for (const auto node : op.pending.peers()) took(node, run_.now.mono_ms - op.asked_ms);
     ask_rest(id, op);
   }
 }

@@ -27,8 +27,8 @@
 #include <vector>
 
 #include "cluster/core/base/reconcile.h"
-#include "cluster/core/core.h"
 #include "cluster/core/leases/lease_holder.h"
+#include "cluster/core/network/network.h"
 #include "cluster/core/rows/forward.h"
 #include "cluster/core/upkeep/horizon.h"
 
@@ -39,10 +39,10 @@ inline constexpr std::uint32_t kAskAllOneIn = 8;
 inline constexpr std::int64_t kLateMs = 20;
 inline constexpr std::int64_t kLateShare = 4;
 
-class ReadCoordinator {
+class ReadCoordinator : Uses<Run, const Ring, OwnDisk, const Backlog, const GuardRows, Effects, Network> {
  public:
-  ReadCoordinator(Core& core, const Horizon& horizon, const LeaseHolder& leases, const Forwarder& forwarder)
-      : core_(core), horizon_(horizon), leases_(leases), forwarder_(forwarder) {}
+  ReadCoordinator(Uses shared, const Horizon& horizon, const LeaseHolder& leases, const Forwarder& forwarder)
+      : Uses(shared), horizon_(horizon), leases_(leases), forwarder_(forwarder) {}
   void get(const Asker& asker, GetRequest request);
   void scan(const Asker& asker, ScanRequest request);
   /// Asks further replicas for the reads that are slow.
@@ -98,7 +98,6 @@ class ReadCoordinator {
   void took(NodeId node, std::int64_t ms);
   std::int64_t usual_ms(NodeId node) const;
 
-  Core& core_;
   const Horizon& horizon_;
   const LeaseHolder& leases_;
   const Forwarder& forwarder_;

@@ -15,12 +15,12 @@ Shard shard_of_write(const RowsOfKey& write) { return shard_of(write.volume, wri
 }  // namespace
 
 void Relay::take(const Message& message, HandOver part) {
-  const auto id = core_.new_id();
+  const auto id = run_.new_id();
   Part taken;
   taken.to = {message.from, message.id};
-  auto withheld = withhold_stolen(core_, message, part.writes);
+  auto withheld = withhold_stolen(run_, ring_, disk_, message, part.writes);
   if (!withheld)
-    return core_.send(id, message.from, message.id, core_.patience_ms(message.from), Refusal{withheld.error()});
+    return net_.send(id, message.from, message.id, ring_.patience_ms(message.from), Refusal{withheld.error()});
   taken.withheld = std::move(*withheld);
   taken.writes = std::move(part.writes);
   taken.runs = runs_;
@@ -29,9 +29,9 @@ void Relay::take(const Message& message, HandOver part) {
 }
 
 bool Relay::replaces(const RowsOfKey& write) const {
-  if (core_.bug(PlantedBug::kRelayAtOnce)) return false;
+  if (run_.bug(PlantedBug::kRelayAtOnce)) return false;
   return std::any_of(write.rows.begin(), write.rows.end(), [&](const auto& entry) {
-    const auto here = core_.row({write.volume, write.partition_key, entry.first});
+    const auto here = disk_.row({write.volume, write.partition_key, entry.first});
     return !here || !here->versions.empty();
   });
 }
@@ -41,20 +41,19 @@ bool Relay::is_step_done(const Part& part) const {
   if (part.open.empty()) return true;
   return std::all_of(part.writes.begin() + static_cast<std::ptrdiff_t>(part.begin),
                      part.writes.begin() + static_cast<std::ptrdiff_t>(part.end), [&](const RowsOfKey& write) {
-                       return met_by(core_.placement.write_quorums(shard_of_write(write)), part.have);
+                       return met_by(ring_.placement.write_quorums(shard_of_write(write)), part.have);
                      });
 }
 
 /// Whether the present step waits for the holders of read leases.
 bool Relay::is_held(std::uint64_t id, Part& part) {
-  if (std::exchange(part.gated, part.end) == part.end || core_.bug(PlantedBug::kRelayBeforeHolders))
-    return part.is_held;
+  if (std::exchange(part.gated, part.end) == part.end || run_.bug(PlantedBug::kRelayBeforeHolders)) return part.is_held;
   const auto step = std::span(part.writes).subspan(part.begin, part.end - part.begin);
   const auto rows = [step] { return std::vector(step.begin(), step.end()); };
   // An owner has confirmed only the writes that it owns, but it reads all of them from its own copy.
   auto have_all = part.have;
   for (const auto& write : step) {
-    std::erase_if(have_all, [&](NodeId node) { return !core_.placement.owns(node, shard_of_write(write)); });
+    std::erase_if(have_all, [&](NodeId node) { return !ring_.placement.owns(node, shard_of_write(write)); });
   }
   part.is_held = gate_.holds({.origin = part.origin, .rows = rows, .have = have_all}, [this, id] {
     if (!parts_.contains(id)) return;
@@ -83,23 +82,23 @@ bool Relay::begin_step(std::uint64_t id, Part& part) {
   if (!replaces(part.writes[part.begin])) {
     while (part.end < part.writes.size() && !replaces(part.writes[part.end])) ++part.end;
   }
-  part.have = {core_.config.self};
+  part.have = {run_.config.self};
   Batch batch;
   std::set<NodeId> owners;
   RowPositions positions;
   for (auto i = part.begin; i < part.end; ++i) {
     const auto& write = part.writes[i];
-    const auto merged = merge_into_store(core_, write.volume, write.partition_key, write.rows, batch, &positions);
+    const auto merged = merge_into_store(run_, disk_, write.volume, write.partition_key, write.rows, batch, &positions);
     if (!merged) {
       fail(id, merged.error());
       return false;
     }
     Outbox::Entry told{write.volume, write.partition_key, nullptr};  // copied where somebody is to be told
     const auto shard = shard_of_write(write);
-    for (const auto keeper : core_.placement.keepers(ItemKind::kRow, shard)) {
-      if (keeper == core_.config.self || keeper == part.to.node || !core_.wants_all(keeper, ItemKind::kRow, shard))
+    for (const auto keeper : ring_.placement.keepers(ItemKind::kRow, shard)) {
+      if (keeper == run_.config.self || keeper == part.to.node || !ring_.wants_all(keeper, ItemKind::kRow, shard))
         continue;
-      if (core_.placement.owns(keeper, shard)) {
+      if (ring_.placement.owns(keeper, shard)) {
         owners.insert(keeper);
         continue;
       }
@@ -107,18 +106,18 @@ bool Relay::begin_step(std::uint64_t id, Part& part) {
       outbox_.add(id, keeper, told);
     }
   }
-  const auto origin = part.origin = core_.new_id();
-  core_.on_save_failure(origin, [this, id](const Error& error) { fail(id, error); });
-  core_.save(origin, std::move(batch));
+  const auto origin = part.origin = run_.new_id();
+  effects_.on_save_failure(origin, [this, id](const Error& error) { fail(id, error); });
+  effects_.save(origin, std::move(batch));
   for (const auto owner : owners) ask(id, part, owner, part.begin, part.end, /*sync=*/false);
   return true;
 }
 
 void Relay::ask(std::uint64_t id, Part& part, NodeId owner, std::size_t begin, std::size_t end, bool sync) {
-  if (!core_.peers.healthy(owner)) return keep_hints(id, owner, begin, end);
+  if (!ring_.peers.healthy(owner)) return keep_hints(id, owner, begin, end);
   HandOver out{{}, sync};
   for (auto i = begin; i < end; ++i) {
-    if (core_.placement.owns(owner, shard_of_write(part.writes[i]))) out.writes.push_back(part.writes[i]);
+    if (ring_.placement.owns(owner, shard_of_write(part.writes[i]))) out.writes.push_back(part.writes[i]);
   }
   const auto then = [this, id, &part, begin, end](const Outcome& got) {
     if (!got) return go_on_without(id, got.from, begin, end);
@@ -126,7 +125,7 @@ void Relay::ask(std::uint64_t id, Part& part, NodeId owner, std::size_t begin, s
     if (begin == part.begin) part.have.push_back(got.from);
     go_on(id);
   };
-  core_.calls.ask(part.open, owner, std::move(out), {.wait_ms = core_.config.request_timeout_ms}, then);
+  net_.calls.ask(part.open, owner, std::move(out), {.wait_ms = run_.config.request_timeout_ms}, then);
 }
 
 void Relay::keep_hints(std::uint64_t id, NodeId owner, std::size_t begin, std::size_t end) {
@@ -134,12 +133,12 @@ void Relay::keep_hints(std::uint64_t id, NodeId owner, std::size_t begin, std::s
   Batch hints;
   for (auto i = begin; i < end; ++i) {
     const auto& write = part.writes[i];
-    if (!core_.placement.owns(owner, shard_of_write(write))) continue;
-    core_.keep_hints(hints, owner, write.volume, write.partition_key, write.rows);
+    if (!ring_.placement.owns(owner, shard_of_write(write))) continue;
+    backlog_.keep_hints(hints, owner, write.volume, write.partition_key, write.rows);
   }
-  const auto origin = core_.new_id();
-  core_.on_save_failure(origin, [this, id](const Error& error) { fail(id, error); });
-  core_.save(origin, std::move(hints));
+  const auto origin = run_.new_id();
+  effects_.on_save_failure(origin, [this, id](const Error& error) { fail(id, error); });
+  effects_.save(origin, std::move(hints));
 }
 
 /// `owner` may lack these writes.
@@ -152,21 +151,21 @@ void Relay::go_on_without(std::uint64_t id, NodeId owner, std::size_t begin, std
 void Relay::sync(std::uint64_t id, Part& part) {
   if (!std::exchange(part.is_syncing, true)) {
     for (const auto owner : part.owners) {
-      if (!core_.peers.healthy(owner)) {
+      if (!ring_.peers.healthy(owner)) {
         keep_hints(id, owner, 0, part.writes.size());  // it may have lost power, and so all that it has confirmed
         continue;
       }
-      core_.calls.ask(part.open, owner, SyncStore{}, {.wait_ms = core_.config.request_timeout_ms},
-                      std::bind_front(&Relay::synced, this, id));
+      net_.calls.ask(part.open, owner, SyncStore{}, {.wait_ms = run_.config.request_timeout_ms},
+                     std::bind_front(&Relay::synced, this, id));
     }
   }
   if (!part.open.empty()) return;
-  core_.after_sync(core_.new_id(), [this, id] {
+  effects_.after_sync(run_.new_id(), [this, id] {
     const auto done = parts_.extract(id);
     if (!done) return;
     const auto& to = done.mapped().to;
-    core_.send(core_.new_id(), to.node, to.id, core_.patience_ms(to.node),
-               WriteRowsReply{.withheld = done.mapped().withheld});
+    net_.send(run_.new_id(), to.node, to.id, ring_.patience_ms(to.node),
+              WriteRowsReply{.withheld = done.mapped().withheld});
   });
 }
 
@@ -183,7 +182,7 @@ void Relay::fail(std::uint64_t id, const Error& error) {
   const auto failed = parts_.extract(id);
   if (!failed) return;
   const auto& to = failed.mapped().to;
-  core_.send(core_.new_id(), to.node, to.id, core_.patience_ms(to.node), Refusal{error});
+  net_.send(run_.new_id(), to.node, to.id, ring_.patience_ms(to.node), Refusal{error});
 }
 
 }  // namespace kinfs::cluster

@@ -13,16 +13,16 @@
 #include <set>
 #include <vector>
 
-#include "cluster/core/core.h"
 #include "cluster/core/leases/write_gate.h"
+#include "cluster/core/network/network.h"
 #include "cluster/core/rows/outbox.h"
 #include "cluster/core/rows/replica.h"
 
 namespace kinfs::cluster {
 
-class Relay {
+class Relay : Uses<Run, const Ring, OwnDisk, Backlog, Effects, Network> {
  public:
-  Relay(Core& core, Outbox& outbox, WriteGate& gate) : core_(core), outbox_(outbox), gate_(gate) {}
+  Relay(Uses shared, Outbox& outbox, WriteGate& gate) : Uses(shared), outbox_(outbox), gate_(gate) {}
   /// Takes a part of the journal of `message.from`, and answers once the owners and this node have it on their disks.
   void take(const Message& message, HandOver part);
 
@@ -53,7 +53,6 @@ class Relay {
   void synced(std::uint64_t id, const Response<SyncStoreReply>& got);
   void go_on_without(std::uint64_t id, NodeId owner, std::size_t begin, std::size_t end);
 
-  Core& core_;
   Outbox& outbox_;
   WriteGate& gate_;
   std::map<std::uint64_t, Part> parts_;

@@ -3,8 +3,8 @@
 
 #include <deque>
 
-#include "cluster/core/core.h"
 #include "cluster/core/leases/write_gate.h"
+#include "cluster/core/network/network.h"
 #include "cluster/core/rows/claims.h"
 
 namespace kinfs::cluster {
@@ -16,9 +16,9 @@ struct ReturnTo {
   bool operator==(const ReturnTo&) const = default;
 };
 
-class Replica {
+class Replica : Uses<Run, const Ring, OwnDisk, Backlog, Effects, Network> {
  public:
-  Replica(Core& core, Claims& claims, WriteGate& gate) : core_(core), claims_(claims), gate_(gate) {}
+  Replica(Uses shared, Claims& claims, WriteGate& gate) : Uses(shared), claims_(claims), gate_(gate) {}
   /// Turns the patches of values in `write` into the values. Returns false if the base of any patch is missing, and has
   /// then answered.
   bool unpack(const Message& message, WriteRows& write);
@@ -50,7 +50,6 @@ class Replica {
   void hint_block(Batch& batch, const BlockKey& key, const std::vector<NodeId>& owners);
   void reply(std::uint64_t origin, ReturnTo to, Body body, const Body* asked = nullptr);
 
-  Core& core_;
   Claims& claims_;
   WriteGate& gate_;
   /// The last writes that found no room. Their programs may have heard that, so a duplicate must fail too.
@@ -61,7 +60,7 @@ class Replica {
 bool has_unseen(const Row& row, const CausalContext& seen);
 
 /// Whether each of `blocks` is stored here.
-Result<bool> has_all(const Core& core, const BlockSet& blocks);
+Result<bool> has_all(const OwnDisk& disk, const BlockSet& blocks);
 
 /// The digest of a page. Two pages with the same rows in the same states, and the same end, have the same digest.
 Digest128 digest_of(const RowPage& page);
@@ -70,7 +69,7 @@ Digest128 digest_of(const RowPage& page);
 using RowPositions = std::map<RowKey, std::size_t>;
 /// Merges `states` into the stored rows, without dead versions (reaper.h), and adds the rows that changed to `batch`.
 /// Calls that share a batch must share `positions`: a second state of a row is then merged into the first.
-Result<void> merge_into_store(Core& core, VolumeId volume, const Bytes& partition_key,
+Result<void> merge_into_store(Run& run, OwnDisk& disk, VolumeId volume, const Bytes& partition_key,
                               const std::vector<std::pair<Bytes, Row>>& states, Batch& batch,
                               RowPositions* positions = nullptr);
 

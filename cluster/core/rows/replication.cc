@@ -10,32 +10,32 @@ Replication::Plan Replication::plan_alone(std::uint64_t id, bool sync) const {
   plan.id = id;
   plan.sync = sync;
   // The journal is like a keeper that is always away: what it is to get is kept here.
-  plan.preference = {core_.config.self, kJournal};
-  plan.keepers = core_.bug(PlantedBug::kForgetJournal) ? 1 : 2;
-  plan.quorums = {{{core_.config.self}, 1}};
+  plan.preference = {run_.config.self, kJournal};
+  plan.keepers = run_.bug(PlantedBug::kForgetJournal) ? 1 : 2;
+  plan.quorums = {{{run_.config.self}, 1}};
   plan.self_keeps = true;
   return plan;
 }
 
 Replication::Plan Replication::plan(std::uint64_t id, ItemKind kind, std::uint16_t partition, bool sync) const {
-  if (core_.works_alone(partition)) return plan_alone(id, sync);
+  if (disk_.works_alone(partition)) return plan_alone(id, sync);
   Plan plan;
   plan.id = id;
   plan.sync = sync;
-  auto preference = core_.placement.preference(kind, partition);
+  auto preference = ring_.placement.preference(kind, partition);
   plan.preference = std::move(preference.nodes);
   plan.keepers = preference.keepers;
   for (auto i = plan.keepers; i-- > 0;) {
-    if (plan.preference[i] == core_.config.self || core_.wants_all(plan.preference[i], kind, partition)) continue;
+    if (plan.preference[i] == run_.config.self || ring_.wants_all(plan.preference[i], kind, partition)) continue;
     plan.preference.erase(plan.preference.begin() + static_cast<std::ptrdiff_t>(i));
     --plan.keepers;
   }
   if (kind == ItemKind::kBlock)  // nor can a full host stand in
-    std::erase_if(plan.preference, [this](NodeId node) { return node != core_.config.self && core_.is_full(node); });
-  if (core_.bug(PlantedBug::kTellOwnersAlone))
-    plan.keepers = std::min(plan.keepers, core_.placement.owners(partition).size());
-  plan.quorums = core_.placement.write_quorums(partition);
-  plan.self_keeps = core_.keeps(kind, partition);
+    std::erase_if(plan.preference, [this](NodeId node) { return node != run_.config.self && ring_.is_full(node); });
+  if (run_.bug(PlantedBug::kTellOwnersAlone))
+    plan.keepers = std::min(plan.keepers, ring_.placement.owners(partition).size());
+  plan.quorums = ring_.placement.write_quorums(partition);
+  plan.self_keeps = ring_.keeps(kind, partition);
   return plan;
 }
 
@@ -48,8 +48,8 @@ std::vector<NodeId> Replication::hinted_here(const std::vector<NodeId>& preferen
   std::size_t stand_ins = 0;
   bool own = false;
   for (std::size_t i = 0; i < preference.size(); ++i) {
-    const bool self = preference[i] == core_.config.self;
-    const bool healthy = core_.peers.healthy(preference[i]);
+    const bool self = preference[i] == run_.config.self;
+    const bool healthy = ring_.peers.healthy(preference[i]);
     own |= self && i < keepers;
     if (i < keepers && !healthy) down.push_back(preference[i]);
     if (i >= keepers && healthy && !self) ++stand_ins;
@@ -75,14 +75,14 @@ void Replication::begin(Plan plan) {
   if (op.plan.stands) {
     op.against.emplace();
   } else {
-    core_.on_save_failure(id, [this, id, fail = op.plan.fail](const Error& error) {
+    effects_.on_save_failure(id, [this, id, fail = op.plan.fail](const Error& error) {
       outbox_.forget(id);
       const auto it = under_way_.find(id);
       if (it != under_way_.end()) {
         answered_ -= it->second.answered;
         under_way_.erase(it);
       }
-      core_.count(&Counters::refused);
+      run_.count(&Counters::refused);
       fail(error);
     });
   }
@@ -90,7 +90,7 @@ void Replication::begin(Plan plan) {
   // send the third copy later, several together, took a sixth of the system calls away, and each create 10 % longer.
   for (std::size_t i = 0; i < op.plan.keepers; ++i) {
     const auto keeper = op.plan.preference[i];
-    if (keeper == core_.config.self || !core_.peers.healthy(keeper)) continue;
+    if (keeper == run_.config.self || !ring_.peers.healthy(keeper)) continue;
     // Hosts without a vote are told of an exclusive write once it stands.
     if (!op.against || votes(op.plan.quorums, keeper)) ask_keeper(op, keeper);
   }
@@ -104,7 +104,7 @@ void Replication::cover_absent(UnderWay& op) {
   op.stands_in = !op.plan.self_keeps && !here.empty();
   for (std::size_t i = 0; i < op.plan.keepers; ++i) {
     const auto keeper = op.plan.preference[i];
-    if (core_.peers.healthy(keeper)) continue;
+    if (ring_.peers.healthy(keeper)) continue;
     if (std::find(here.begin(), here.end(), keeper) == here.end()) stand_in(op, {keeper});
   }
 }
@@ -115,7 +115,7 @@ void Replication::decide(std::uint64_t id) {
   if (op.confirmed.empty() && op.against->empty() && !op.pending.empty()) return;  // nothing to decide on yet
   auto taken = op.confirmed;
   auto here = op.plan.look_here();  // others may have changed the rows since
-  if (here && here->is_taken()) taken.push_back(core_.config.self);
+  if (here && here->is_taken()) taken.push_back(run_.config.self);
   auto possible = taken;
   for (const auto node : op.pending.peers()) possible.push_back(node);
   const bool enough = met_by(op.plan.quorums, taken);
@@ -137,10 +137,10 @@ void Replication::stand(std::uint64_t id) {
   for (std::size_t i = 0; i < op.plan.keepers; ++i) {
     const auto keeper = op.plan.preference[i];
     const bool is_asked = contains(op.pending.peers(), keeper) || contains(op.confirmed, keeper);
-    if (!is_asked && keeper != core_.config.self && core_.peers.healthy(keeper)) ask_keeper(op, keeper);
+    if (!is_asked && keeper != run_.config.self && ring_.peers.healthy(keeper)) ask_keeper(op, keeper);
   }
   cover_absent(op);
-  op.origin = core_.new_id();
+  op.origin = run_.new_id();
   const bool is_only_here = op.confirmed.empty() && op.pending.empty() && !op.perhaps_taken;
   const auto failed = [this, id, is_only_here, left_open = op.plan.left_open, fail = op.plan.fail](const Error& error) {
     outbox_.forget(id);
@@ -148,7 +148,7 @@ void Replication::stand(std::uint64_t id) {
     if (under_way_.contains(id)) return not_here(id, error);
     fail(is_only_here ? error : leave_open(error));  // all others had answered, and the answer fell with the save
   };
-  core_.on_save_failure(op.origin, failed);
+  effects_.on_save_failure(op.origin, failed);
   const auto stands = std::move(op.plan.stands);  // the write may end meanwhile
   if (auto saved = stands(op.plan, op.origin); !saved) failed(saved.error());
 }
@@ -159,10 +159,10 @@ void Replication::not_here(std::uint64_t id, const Error& error) {
   if (op.confirmed.empty() && op.pending.empty() && !op.perhaps_taken) {
     const auto fail = op.plan.fail;
     under_way_.erase(id);
-    core_.count(&Counters::refused);
+    run_.count(&Counters::refused);
     return fail(error);
   }
-  std::erase(op.confirmed, core_.config.self);
+  std::erase(op.confirmed, run_.config.self);
   op.decided_alone |= !met_by(op.plan.quorums, op.confirmed);
   answered_ -= std::exchange(op.answered, false);  // that answer was not sent, since the save failed
   op.origin = id;
@@ -177,22 +177,22 @@ void Replication::ask_keeper(UnderWay& op, NodeId keeper) {
   if (!op.plan.told || votes(op.plan.quorums, keeper) || gate_.has_lease(keeper) || keeper == op.plan.forwarded_by)
     return ask(op, keeper, {});
   outbox_.add(op.plan.id, keeper, *op.plan.told);
-  if (core_.bug(PlantedBug::kCountKeepers)) op.confirmed.push_back(keeper);
+  if (run_.bug(PlantedBug::kCountKeepers)) op.confirmed.push_back(keeper);
 }
 
 void Replication::ask(UnderWay& op, NodeId node, std::vector<NodeId> hint_for) {
   const bool has_own_body = op.plan.body_for_owner && votes(op.plan.quorums, node);
   auto body = has_own_body ? op.plan.body_for_owner(/*is_whole=*/false) : op.plan.body(hint_for);
-  CallTerms terms{.id = op.plan.id, .wait_ms = core_.timeout_ms(node)};
+  CallTerms terms{.id = op.plan.id, .wait_ms = ring_.timeout_ms(node)};
   auto then = std::bind_front(&Replication::answered, this, op.plan.id, std::move(hint_for));
   if (auto* block = std::get_if<WriteBlock>(&body))
-    return core_.block_sender.send(op.pending, node, std::move(*block), std::move(terms), std::move(then));
+    return net_.block_sender.send(op.pending, node, std::move(*block), std::move(terms), std::move(then));
   const auto as_rows = [&op](Body rows) {
     std::get<WriteRows>(rows).exclusive = op.against.has_value();
     return std::get<WriteRows>(std::move(rows));
   };
   if (has_own_body) terms.whole = [&op, as_rows] { return Body(as_rows(op.plan.body_for_owner(/*is_whole=*/true))); };
-  core_.calls.ask(op.pending, node, as_rows(std::move(body)), std::move(terms), std::move(then));
+  net_.calls.ask(op.pending, node, as_rows(std::move(body)), std::move(terms), std::move(then));
 }
 
 void Replication::stand_in(UnderWay& op, std::vector<NodeId> keepers) {
@@ -200,7 +200,7 @@ void Replication::stand_in(UnderWay& op, std::vector<NodeId> keepers) {
   const auto& list = op.plan.preference;
   while (op.next_stand_in < list.size()) {
     const auto node = list[op.next_stand_in++];
-    if (node == core_.config.self || !core_.peers.healthy(node)) continue;
+    if (node == run_.config.self || !ring_.peers.healthy(node)) continue;
     ask(op, node, std::move(keepers));
     return;
   }
@@ -214,17 +214,17 @@ void Replication::keep_hints(UnderWay& op, const std::vector<NodeId>& keepers) {
   }
   const auto id = op.plan.id;
   // An origin of its own: should this fail, what else is under way for this write goes on.
-  if (op.hint_round != core_.round()) {
-    op.hint_round = core_.round();
-    op.hint_origin = core_.new_id();
+  if (op.hint_round != run_.round()) {
+    op.hint_round = run_.round();
+    op.hint_origin = run_.new_id();
     op.hint_syncs = 0;
   }
-  core_.on_save_failure(op.hint_origin, [this, id](const Error&) { hint_failed(id); });
+  effects_.on_save_failure(op.hint_origin, [this, id](const Error&) { hint_failed(id); });
   op.plan.keep_hints(op.hint_origin, keepers);
   if (!op.plan.sync) return;
   ++op.hints_syncing;
   ++op.hint_syncs;
-  core_.after_sync(op.hint_origin, [this, id] {
+  effects_.after_sync(op.hint_origin, [this, id] {
     const auto it = under_way_.find(id);
     if (it == under_way_.end()) return;
     --it->second.hints_syncing;
@@ -233,7 +233,7 @@ void Replication::keep_hints(UnderWay& op, const std::vector<NodeId>& keepers) {
 }
 
 void Replication::hint_failed(std::uint64_t id) {
-  core_.count(&Counters::refused);
+  run_.count(&Counters::refused);
   const auto it = under_way_.find(id);
   if (it == under_way_.end()) return;
   it->second.hint_lost = true;
@@ -245,7 +245,7 @@ void Replication::confirmed_here(std::uint64_t id) {
   const auto it = under_way_.find(id);
   if (it == under_way_.end()) return;
   it->second.here = true;
-  if (it->second.plan.self_keeps) it->second.confirmed.push_back(core_.config.self);
+  if (it->second.plan.self_keeps) it->second.confirmed.push_back(run_.config.self);
   settle(id);
 }
 
@@ -276,7 +276,7 @@ void Replication::answer(const UnderWay& op, std::uint64_t origin, bool degraded
   if (!plan.told || !gate_.has_leases()) return plan.answer(origin, degraded);
   WriteGate::Write write{.origin = origin, .have = op.confirmed, .asked_as = plan.id, .writer = plan.writer};
   if (!plan.sync) write.asked = op.pending.peers();  // else a copy is confirmed sooner
-  if (!plan.is_withheld && !core_.bug(PlantedBug::kAnswerBeforeHolders)) {
+  if (!plan.is_withheld && !run_.bug(PlantedBug::kAnswerBeforeHolders)) {
     write.rows = [&told = *plan.told] { return std::vector<RowsOfKey>{{told.volume, told.partition_key, *told.rows}}; };
   }
   if (!gate_.holds(write, [then = plan.answer, origin, degraded] { then(origin, degraded); }))
@@ -291,8 +291,8 @@ void Replication::settle(std::uint64_t id) {
   if (!op.plan.hints.empty() && op.next_hinter < op.confirmed.size())
     ask(op, op.confirmed[op.next_hinter++], std::exchange(op.plan.hints, {}));
   const bool enough = met_by(op.plan.quorums, op.confirmed) ||
-                      (core_.bug(PlantedBug::kCountKeepers) && op.confirmed.size() >= op.plan.quorums.front().quorum);
-  const bool hints_kept = op.hints_syncing == 0 || core_.bug(PlantedBug::kAnswerBeforeHint);
+                      (run_.bug(PlantedBug::kCountKeepers) && op.confirmed.size() >= op.plan.quorums.front().quorum);
+  const bool hints_kept = op.hints_syncing == 0 || run_.bug(PlantedBug::kAnswerBeforeHint);
   const bool nothing_more = op.pending.empty() && op.here && hints_kept;
   // The state is saved here. If W others have synced it, nobody waits for this disk.
   if (!op.answered && (enough || nothing_more)) {
@@ -311,9 +311,9 @@ void Replication::settle(std::uint64_t id) {
       op.plan.fail(*op.no_room);
     } else if (op.hint_lost || !op.plan.hints.empty()) {
       open();
-    } else if (op.hint_round == core_.round()) {
+    } else if (op.hint_round == run_.round()) {
       // The answer stands or falls with the hint.
-      core_.on_save_failure(op.hint_origin, [open](const Error&) { open(); });
+      effects_.on_save_failure(op.hint_origin, [open](const Error&) { open(); });
       answer(op, op.hint_origin, true);
     } else {
       answer(op, op.origin, true);

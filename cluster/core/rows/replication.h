@@ -25,13 +25,13 @@
 #include <utility>
 #include <vector>
 
-#include "cluster/core/core.h"
 #include "cluster/core/leases/write_gate.h"
+#include "cluster/core/network/network.h"
 #include "cluster/core/rows/outbox.h"
 
 namespace kinfs::cluster {
 
-class Replication {
+class Replication : Uses<Run, const Ring, const OwnDisk, Effects, Network> {
  public:
   struct Plan {
     std::uint64_t id = 0;
@@ -71,7 +71,7 @@ class Replication {
     std::function<void(const std::vector<WriteRowsReply>& why, bool perhaps_put)> kept_out;
   };
 
-  Replication(Core& core, Outbox& outbox, WriteGate& gate) : core_(core), outbox_(outbox), gate_(gate) {}
+  Replication(Uses shared, Outbox& outbox, WriteGate& gate) : Uses(shared), outbox_(outbox), gate_(gate) {}
   /// Returns a plan by the layouts that are active now. The caller adds the functions.
   Plan plan(std::uint64_t id, ItemKind kind, std::uint16_t partition, bool sync) const;
   /// Returns a plan by which the write goes to this node and its journal alone.
@@ -126,7 +126,6 @@ class Replication {
   void cover_absent(UnderWay& op);
   void not_here(std::uint64_t id, const Error& error);
 
-  Core& core_;
   Outbox& outbox_;
   WriteGate& gate_;
   std::unordered_map<std::uint64_t, UnderWay> under_way_;

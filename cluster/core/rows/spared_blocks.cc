@@ -13,8 +13,8 @@ constexpr std::size_t kMostSpared = 200'000;  // their keys are in memory
 }  // namespace
 
 Result<void> SparedBlocks::start() {
-  for (std::uint64_t after = 0; core_.store.hint_count(kSpared) != 0;) {
-    auto page = core_.store.block_hints(kSpared, after, kSparedPerPage);
+  for (std::uint64_t after = 0; disk_.store.hint_count(kSpared) != 0;) {
+    auto page = disk_.store.block_hints(kSpared, after, kSparedPerPage);
     if (!page) return pass(std::move(page));
     if (page->empty()) break;
     after = page->back().sequence;
@@ -24,7 +24,7 @@ Result<void> SparedBlocks::start() {
 }
 
 bool SparedBlocks::has_base_of(const BlockKey& key) const {
-  const auto bytes = keys_.empty() ? nullptr : core_.store.patch_of(key);
+  const auto bytes = keys_.empty() ? nullptr : disk_.store.patch_of(key);
   if (!bytes) return false;
   const auto patch = BlockPatch::parse(*bytes);
   return patch && has(patch->base_of(key));
@@ -32,12 +32,13 @@ bool SparedBlocks::has_base_of(const BlockKey& key) const {
 
 bool SparedBlocks::spare(const BlockHint& entry) {
   if (sends_all() || has(entry.key) || keys_.size() >= kMostSpared ||
-      !superseded_.has(entry.key, core_.put_at(entry.key)))
+      !superseded_.has(entry.key, disk_.put_at(entry.key)))
     return false;
   keys_.insert(entry.key);
-  spared_in_ = core_.round();
-  core_.journal_moves();
-  core_.save(core_.new_id(), {.add_block_hints = {{kSpared, entry.sequence, entry.key}}, .drop_block_hints = {entry}});
+  spared_in_ = run_.round();
+  backlog_.journal_moves();
+  effects_.save(run_.new_id(),
+                {.add_block_hints = {{kSpared, entry.sequence, entry.key}}, .drop_block_hints = {entry}});
   return true;
 }
 
@@ -48,13 +49,13 @@ void SparedBlocks::delivered(const BlockHint& entry, Batch& batch) {
 
 /// Both hints get one number, by which delivered() drops them.
 void SparedBlocks::add_recall(const BlockKey& key, Batch& batch) {
-  core_.keep_hint(batch, kJournal, key);
-  batch.add_block_hints.push_back({kSpared, core_.last_hint_sequence(), key});
+  backlog_.keep_hint(batch, kJournal, key);
+  batch.add_block_hints.push_back({kSpared, backlog_.last_hint_sequence(), key});
 }
 
 SparedBlocks::Lack SparedBlocks::recall(const Row& row) {
   auto out = Lack::kNone;
-  if (core_.bug(PlantedBug::kForgetSpared)) return out;
+  if (run_.bug(PlantedBug::kForgetSpared)) return out;
   Batch batch;
   for (const auto& version : row.versions) {
     if (!version.tree) continue;
@@ -62,31 +63,31 @@ SparedBlocks::Lack SparedBlocks::recall(const Row& row) {
     std::optional<std::set<Digest256>> named;
     for (auto key = keys_.lower_bound({kVolumeHome, version.tree->file_id, 0, {}});
          key != keys_.end() && key->file_id == version.tree->file_id; ++key) {
-      if (std::exchange(span, key->span) != key->span) named = blocks_of_trees(core_.store, {*version.tree}, *key);
+      if (std::exchange(span, key->span) != key->span) named = blocks_of_trees(disk_.store, {*version.tree}, *key);
       if ((named && !named->contains(key->hash)) || !may_be_here(*key)) continue;
-      const bool has_entry = core_.store.has_hint(kJournal, *key);
+      const bool has_entry = disk_.store.has_hint(kJournal, *key);
       if (!has_entry) add_recall(*key, batch);
       out = std::max(out, has_entry && !has_just_spared() ? Lack::kInJournal : Lack::kRecalled);
     }
   }
-  core_.save(core_.new_id(), std::move(batch));
+  effects_.save(run_.new_id(), std::move(batch));
   return out;
 }
 
 void SparedBlocks::was_read(const BlockKey& key) {
-  if (!has(key) || !core_.roams() || core_.store.has_hint(kJournal, key)) return;
+  if (!has(key) || !ring_.roams() || disk_.store.has_hint(kJournal, key)) return;
   Batch batch;
   add_recall(key, batch);
-  core_.save(core_.new_id(), std::move(batch));
+  effects_.save(run_.new_id(), std::move(batch));
 }
 
 void SparedBlocks::arrived(const std::vector<RowsOfKey>& writes) {
-  if (keys_.empty() || !core_.roams()) return;
+  if (keys_.empty() || !ring_.roams()) return;
   for (const auto& write : writes) {
     for (const auto& [sort_key, row] : write.rows) {
       for (const auto& version : row.versions) {
         // A new tree of another host comes after its row, and has no spared blocks.
-        if (version.tree && core_.has_block({write.volume, version.tree->file_id, 0, version.tree->root}))
+        if (version.tree && disk_.has_block({write.volume, version.tree->file_id, 0, version.tree->root}))
           recall(Row{.versions = {version}});
       }
     }
@@ -95,16 +96,16 @@ void SparedBlocks::arrived(const std::vector<RowsOfKey>& writes) {
 
 void SparedBlocks::recall_all() {
   constexpr std::int64_t kSendAllMs = 600'000;
-  sends_all_until_ms_ = core_.now.mono_ms + kSendAllMs;
+  sends_all_until_ms_ = run_.now.mono_ms + kSendAllMs;
 }
 
 void SparedBlocks::tick() {
   if (has_just_spared()) return;
-  if (core_.store.hint_count(kSpared) == 0) return keys_.clear();
-  const std::int64_t pause_ms = sends_all() ? kSaveAgainMs + std::ssize(keys_) : core_.config.reclaim_after_ms / 2;
-  if (!core_.roams() || (swept_until_ == 0 && core_.now.mono_ms - swept_ms_ < pause_ms)) return;
-  swept_ms_ = core_.now.mono_ms;
-  const auto page = core_.store.block_hints(kSpared, swept_until_, kSparedPerPage).value_or(std::vector<BlockHint>());
+  if (disk_.store.hint_count(kSpared) == 0) return keys_.clear();
+  const std::int64_t pause_ms = sends_all() ? kSaveAgainMs + std::ssize(keys_) : run_.config.reclaim_after_ms / 2;
+  if (!ring_.roams() || (swept_until_ == 0 && run_.now.mono_ms - swept_ms_ < pause_ms)) return;
+  swept_ms_ = run_.now.mono_ms;
+  const auto page = disk_.store.block_hints(kSpared, swept_until_, kSparedPerPage).value_or(std::vector<BlockHint>());
   swept_until_ = page.size() == kSparedPerPage ? page.back().sequence : 0;
   Batch batch;
   for (const auto& hint : page) {
@@ -112,11 +113,11 @@ void SparedBlocks::tick() {
     if (!has(hint.key) || !may_be_here(hint.key)) {
       keys_.erase(hint.key);
       batch.drop_block_hints.push_back(hint);
-    } else if (sends_all() && !core_.store.has_hint(kJournal, hint.key)) {
+    } else if (sends_all() && !disk_.store.has_hint(kJournal, hint.key)) {
       add_recall(hint.key, batch);
     }
   }
-  core_.save(core_.new_id(), std::move(batch));
+  effects_.save(run_.new_id(), std::move(batch));
 }
 
 }  // namespace kinfs::cluster

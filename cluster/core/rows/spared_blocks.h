@@ -17,14 +17,14 @@
 #include <optional>
 #include <set>
 
-#include "cluster/core/core.h"
+#include "cluster/core/effects/effects.h"
 #include "cluster/core/upkeep/superseded.h"
 
 namespace kinfs::cluster {
 
-class SparedBlocks {
+class SparedBlocks : Uses<Run, const Ring, const OwnDisk, Backlog, Effects> {
  public:
-  explicit SparedBlocks(Core& core) : core_(core), superseded_(core) {}
+  explicit SparedBlocks(Uses shared) : Uses(shared), superseded_({run_, ring_, disk_}) {}
   Result<void> start();
   /// Drops the hints of erased blocks from time to time, and recalls the others if they are all to go.
   void tick();
@@ -35,7 +35,7 @@ class SparedBlocks {
   /// Moves the entry from the journal to the list if its block is superseded. Returns whether it has done so.
   bool spare(const BlockHint& entry);
   /// Whether the store may still show an entry that spare() has moved.
-  bool has_just_spared() const { return spared_in_ == core_.round(); }
+  bool has_just_spared() const { return spared_in_ == run_.round(); }
   /// Adds to `batch` that the gate has the block of that entry.
   void delivered(const BlockHint& entry, Batch& batch);
 
@@ -50,13 +50,12 @@ class SparedBlocks {
   void recall_all();
 
  private:
-  bool sends_all() const { return core_.is_short_of_room() || core_.now.mono_ms < sends_all_until_ms_; }
+  bool sends_all() const { return ring_.is_short_of_room() || run_.now.mono_ms < sends_all_until_ms_; }
   bool may_be_here(const BlockKey& key) const {
-    return core_.put_at(key) != 0 || core_.store.has_block(key).value_or(true);
+    return disk_.put_at(key) != 0 || disk_.store.has_block(key).value_or(true);
   }
   void add_recall(const BlockKey& key, Batch& batch);
 
-  Core& core_;
   SupersededBlocks superseded_;
   std::set<BlockKey> keys_;      // those of the list, and perhaps some whose save has failed
   std::uint64_t spared_in_ = 0;  // the round

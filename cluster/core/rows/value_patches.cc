@@ -44,12 +44,12 @@ void pack_values(WriteRows& write, std::vector<ValuePatch> patches) {
   write.values = std::move(patches);
 }
 
-bool unpack_values(Core& core, WriteRows& write) {
+bool unpack_values(const Run& run, OwnDisk& disk, WriteRows& write) {
   for (const auto& one : std::exchange(write.values, {})) {
-    const auto stored = core.row_for_round({write.volume, write.partition_key, write.rows[one.base_row].first});
+    const auto stored = disk.row_for_round({write.volume, write.partition_key, write.rows[one.base_row].first});
     const auto* base = stored ? stored->find(one.base) : nullptr;
     const auto patch = BlockPatch::parse(*one.patch);
-    if (base == nullptr || !patch) return core.bug(PlantedBug::kTakeWithoutValue);
+    if (base == nullptr || !patch) return run.bug(PlantedBug::kTakeWithoutValue);
     auto& value = write.rows[one.row].second.versions[one.version].value;
     value = base->value;
     patch->apply(value);

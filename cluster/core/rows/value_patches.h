@@ -9,7 +9,7 @@
 #include <utility>
 #include <vector>
 
-#include "cluster/core/core.h"
+#include "cluster/core/disk/own_disk.h"
 
 namespace kinfs::cluster {
 
@@ -22,6 +22,6 @@ void pack_values(WriteRows& write, std::vector<ValuePatch> patches);
 
 /// The reverse, by the rows that are stored here. Returns false if a base is missing or differs; `write` is useless
 /// then.
-bool unpack_values(Core& core, WriteRows& write);
+bool unpack_values(const Run& run, OwnDisk& disk, WriteRows& write);
 
 }  // namespace kinfs::cluster

@@ -26,54 +26,54 @@ constexpr std::int64_t kIntervalsAtRest = 6;      // by this factor
 // --- Passes ---
 
 void AntiEntropy::start() {
-  const auto now_ms = core_.now.mono_ms;
+  const auto now_ms = run_.now.mono_ms;
   next_periodic_ms_ = next_pass_ms_ = next_surrender_ms_ = now_ms + kAfterStartMs;
 }
 
 void AntiEntropy::came_back(NodeId node) {
   still_spared_.erase(node);
-  if (core_.config.compare_interval_ms == 0) return;
-  if (wanted_.empty()) next_pass_ms_ = core_.now.mono_ms + kAfterReturnMs;
+  if (run_.config.compare_interval_ms == 0) return;
+  if (wanted_.empty()) next_pass_ms_ = run_.now.mono_ms + kAfterReturnMs;
   wanted_.insert(node);
-  if (!core_.placement.head().roams(node)) missed_ms_[node] = core_.now.mono_ms;
-  give_from_ms_ = std::min(give_from_ms_, core_.now.mono_ms + kAgainMs);
-  started_ |= core_.placement.head().splits_rows();  // this node may have got no hints, and that one may not compare
+  if (!ring_.placement.head().roams(node)) missed_ms_[node] = run_.now.mono_ms;
+  give_from_ms_ = std::min(give_from_ms_, run_.now.mono_ms + kAgainMs);
+  started_ |= ring_.placement.head().splits_rows();  // this node may have got no hints, and that one may not compare
 }
 
 void AntiEntropy::members_changed() {
-  if (core_.config.compare_interval_ms == 0) return;
-  next_periodic_ms_ = next_surrender_ms_ = core_.now.mono_ms;
-  const auto& layout = core_.placement.head();
-  if (!layout.splits_rows() || core_.roams()) return;
+  if (run_.config.compare_interval_ms == 0) return;
+  next_periodic_ms_ = next_surrender_ms_ = run_.now.mono_ms;
+  const auto& layout = ring_.placement.head();
+  if (!layout.splits_rows() || ring_.roams()) return;
   // A laptop may now have the last copy of a block.
   if (pass_ && !pass_->only_gives()) abandon_pass();
   started_ |= std::erase_if(taken_since_ms_, [&](const auto& entry) { return layout.roams(entry.first); }) != 0;
 }
 
 void AntiEntropy::compare_all() {
-  went_without_ms_ = core_.now.mono_ms;
-  for (const auto node : core_.peers.ids()) missed_ms_[node] = core_.now.mono_ms;
+  went_without_ms_ = run_.now.mono_ms;
+  for (const auto node : ring_.peers.ids()) missed_ms_[node] = run_.now.mono_ms;
   started_ = true;
-  next_periodic_ms_ = core_.now.mono_ms;
+  next_periodic_ms_ = run_.now.mono_ms;
 }
 
 CatchUp AntiEntropy::catch_up(std::int64_t since_ms) {
-  if (core_.config.compare_interval_ms == 0 || joins() || core_.bug(PlantedBug::kTrustHints)) return {};
+  if (run_.config.compare_interval_ms == 0 || joins() || run_.bug(PlantedBug::kTrustHints)) return {};
   CatchUp out;
   std::vector<NodeId> away;
   bool has_some = false;
-  for (const auto node : core_.placement.hosts()) {
-    if (node == core_.config.self || core_.placement.head().roams(node)) continue;
+  for (const auto node : ring_.placement.hosts()) {
+    if (node == run_.config.self || ring_.placement.head().roams(node)) continue;
     const bool is_taken = has_taken(node, since_ms);
     has_some |= is_taken;
-    if (!is_taken) (core_.peers.healthy(node) ? out.left : away).push_back(node);
+    if (!is_taken) (ring_.peers.healthy(node) ? out.left : away).push_back(node);
   }
   // A host that is away may keep the hints for blocks that a full one has.
   for (const auto node : away.empty() ? away : out.left) missed_ms_[node] = std::max(missed_ms_[node], since_ms);
-  if (out.left.empty() && !has_some && core_.roams()) out.left = std::move(away);
+  if (out.left.empty() && !has_some && ring_.roams()) out.left = std::move(away);
   if (unlisted_ && unlisted_ms_ >= since_ms) out.obstacle = unlisted_;
   auto wanted = out.left;
-  for (const auto node : core_.needs_carriers() ? core_.peers.reached() : std::vector<NodeId>()) {
+  for (const auto node : ring_.needs_carriers() ? ring_.peers.reached() : std::vector<NodeId>()) {
     (has_taken(node, since_ms) ? out.carriers : wanted).push_back(node);
   }
   if (wanted.empty() || (pass_ && pass_->with_empty && pass_->began_ms >= since_ms)) return out;
@@ -85,14 +85,14 @@ CatchUp AntiEntropy::catch_up(std::int64_t since_ms) {
 
 std::optional<std::vector<BlockKey>> AntiEntropy::missed_blocks() const {
   // Another roaming host may lack the same blocks.
-  const auto is_near = [this](NodeId node) { return !core_.placement.head().roams(node); };
+  const auto is_near = [this](NodeId node) { return !ring_.placement.head().roams(node); };
   const auto is_taken = [&](const auto& entry) { return is_near(entry.first); };
-  if (core_.roams() && std::ranges::none_of(taken_since_ms_, is_taken) &&
-      std::ranges::any_of(core_.placement.hosts(), is_near))
+  if (ring_.roams() && std::ranges::none_of(taken_since_ms_, is_taken) &&
+      std::ranges::any_of(ring_.placement.hosts(), is_near))
     return std::nullopt;
   std::vector<BlockKey> out;
   for (const auto& [key, where] : not_read_) {
-    if (core_.put_at(key) == 0) out.push_back(key);
+    if (disk_.put_at(key) == 0) out.push_back(key);
   }
   return out;
 }
@@ -100,12 +100,12 @@ std::optional<std::vector<BlockKey>> AntiEntropy::missed_blocks() const {
 void AntiEntropy::cannot_list(NodeId node, const Error& error) {
   if (error.code != Errc::kCorrupt && error.code != Errc::kIo) return;
   unlisted_ = Obstacle{node, error};
-  unlisted_ms_ = core_.now.mono_ms;
+  unlisted_ms_ = run_.now.mono_ms;
 }
 
 bool AntiEntropy::give_all() {
-  const auto head = core_.placement.head().id();
-  if (given_ == head) return core_.placement.history().is_member(core_.config.self) || check_copies();
+  const auto head = ring_.placement.head().id();
+  if (given_ == head) return ring_.placement.history().is_member(run_.config.self) || check_copies();
   if (to_give_ == head) return false;
   to_give_ = head;
   given_to_.clear();
@@ -113,18 +113,18 @@ bool AntiEntropy::give_all() {
   check_.reset();
   checked_ = {};
   past_ = Past::kNoneMet;
-  give_from_ms_ = core_.now.mono_ms;
+  give_from_ms_ = run_.now.mono_ms;
   abandon_pass();
   return false;
 }
 
 double AntiEntropy::given() const {
-  if (core_.placement.history().is_member(core_.config.self)) return compared_share();
+  if (ring_.placement.history().is_member(run_.config.self)) return compared_share();
   return compared_share() * (1 + static_cast<double>(checked_.places) / Checked::kPlaces) / 2;
 }
 
 double AntiEntropy::compared_share() const {
-  const auto head = core_.placement.head().id();
+  const auto head = ring_.placement.head().id();
   if (given_ == head) return 1;
   if (to_give_ != head) return 0;
   const auto have_all = static_cast<double>(given_to_.size());
@@ -141,56 +141,56 @@ double AntiEntropy::compared_share() const {
 
 /// Owners in the head that may lack something of what is here.
 std::set<NodeId> AntiEntropy::to_be_given() const {
-  const auto head = core_.placement.head().preference(0);
+  const auto head = ring_.placement.head().preference(0);
   std::set<NodeId> out(head.begin(), head.end());
-  out.erase(core_.config.self);
+  out.erase(run_.config.self);
   std::erase_if(out, [this](NodeId node) { return needs_no_gift(node); });
   return out;
 }
 
 bool AntiEntropy::may_give() const {
   // Data is given for the latest layout alone: each one has its own owners, and begins once all know it.
-  if (!to_give_ || to_give_ != core_.placement.head().id() || core_.now.mono_ms < give_from_ms_) return false;
+  if (!to_give_ || to_give_ != ring_.placement.head().id() || run_.now.mono_ms < give_from_ms_) return false;
   const auto left = to_be_given();
-  return left.empty() || std::any_of(left.begin(), left.end(), [&](NodeId node) { return core_.peers.healthy(node); });
+  return left.empty() || std::any_of(left.begin(), left.end(), [&](NodeId node) { return ring_.peers.healthy(node); });
 }
 
 /// Whether hints are on their way, which bring the same data.
 bool AntiEntropy::hints_go_out() const {
-  const auto targets = core_.store.hint_targets();
-  return std::any_of(targets.begin(), targets.end(), [&](NodeId node) { return core_.peers.healthy(node); });
+  const auto targets = disk_.store.hint_targets();
+  return std::any_of(targets.begin(), targets.end(), [&](NodeId node) { return ring_.peers.healthy(node); });
 }
 
 /// Where each host owns all, there is nothing of the kind.
 bool AntiEntropy::may_surrender() const {
-  const auto late_ms = core_.now.mono_ms - next_surrender_ms_;
-  if (core_.config.compare_interval_ms == 0 || late_ms < 0 || !surrender_.idle()) return false;
+  const auto late_ms = run_.now.mono_ms - next_surrender_ms_;
+  if (run_.config.compare_interval_ms == 0 || late_ms < 0 || !surrender_.idle()) return false;
   // Where a host comes and goes, there are always some.
-  const bool waits = hints_go_out() && late_ms < core_.config.compare_interval_ms;
-  const auto& history = core_.placement.history();
-  return !history.changing() && history.is_member(core_.config.self) &&
-         core_.placement.hosts().size() > core_.placement.head().replicas() && !waits;
+  const bool waits = hints_go_out() && late_ms < run_.config.compare_interval_ms;
+  const auto& history = ring_.placement.history();
+  return !history.changing() && history.is_member(run_.config.self) &&
+         ring_.placement.hosts().size() > ring_.placement.head().replicas() && !waits;
 }
 
 /// Whether this host leaves the cluster, or the near hosts.
 bool AntiEntropy::leaves() const {
-  const auto self = core_.config.self;
+  const auto self = run_.config.self;
   const auto is_near = [self](const auto& layout) {
     return std::ranges::count(layout.second->preference(0), self) != 0 && !layout.second->roams(self);
   };
-  return !core_.placement.history().is_member(self) ||
-         (core_.roams() && std::ranges::any_of(core_.placement.active(), is_near));
+  return !ring_.placement.history().is_member(self) ||
+         (ring_.roams() && std::ranges::any_of(ring_.placement.active(), is_near));
 }
 
 bool AntiEntropy::joins() const {
-  const auto& base = core_.placement.history().base().roles;
-  return !base.contains(core_.config.self);
+  const auto& base = ring_.placement.history().base().roles;
+  return !base.contains(run_.config.self);
 }
 
 /// This disk may have lost or missed blocks, and a host that goes without blocks offers none by itself.
 bool AntiEntropy::may_have_last_copies(NodeId peer) const {
   const bool offers_none =
-      core_.placement.head().roams(peer) ? !core_.roams() && core_.is_short_of_room(peer) : core_.is_full(peer);
+      ring_.placement.head().roams(peer) ? !ring_.roams() && ring_.is_short_of_room(peer) : ring_.is_full(peer);
   return offers_none && !has_taken(peer, missed_ms_.contains(peer) ? missed_ms_.at(peer) : INT64_MIN);
 }
 
@@ -233,7 +233,7 @@ void AntiEntropy::cannot_give(NodeId to, const Place& place, const Error& error)
   }
   // Bytes that do not match their hash are nothing; a row may be of use to somebody who looks at the disk.
   if (pass_ && place.first == ItemKind::kRow) pass_->unreadable.insert(place);
-  core_.count(&Counters::unreadable);
+  run_.count(&Counters::unreadable);
 }
 
 AntiEntropy::Peer* AntiEntropy::peer_of(NodeId node) {
@@ -243,9 +243,9 @@ AntiEntropy::Peer* AntiEntropy::peer_of(NodeId node) {
 
 void AntiEntropy::tick() {
   surrender_.tick();
-  if (pass_ && pass_->places.size() != Places(core_.placement).size()) abandon_pass();  // the rule has changed
+  if (pass_ && pass_->places.size() != Places(ring_.placement).size()) abandon_pass();  // the rule has changed
   if (pass_ && pass_->aim == Aim::kEqual && !pass_->rows_alone && !rows_wanted_.empty() &&
-      core_.now.mono_ms - pass_->began_ms > kLongPassMs + interrupted_ms_) {
+      run_.now.mono_ms - pass_->began_ms > kLongPassMs + interrupted_ms_) {
     interrupted_ms_ += kLongPassMs;  // so each pass comes to its end some day
     abandon_pass();
   }
@@ -254,7 +254,7 @@ void AntiEntropy::tick() {
     if (!aim) return;
     begin_pass(*aim);
   }
-  core_.tick_soon();
+  run_.tick_soon();
   drop_absent();
   advance_pass();
   const bool all_sums = pass_->next == pass_->places.size();
@@ -266,20 +266,20 @@ void AntiEntropy::tick() {
 
 /// The aim of the pass that is due now, if one is.
 std::optional<AntiEntropy::Aim> AntiEntropy::next_aim() {
-  const auto now_ms = core_.now.mono_ms;
+  const auto now_ms = run_.now.mono_ms;
   // An older disk may be noticed long after the start: then all peers are asked once more.
-  const bool lacks = core_.dots.lacks_any();
+  const bool lacks = disk_.dots.lacks_any();
   if (lacks && !lacked_) next_periodic_ms_ = std::min(next_periodic_ms_, now_ms + kAfterStartMs);
   lacked_ = lacks;
   if (may_give()) return Aim::kGiveAll;
   if (!std::exchange(was_for_rows_, false) && !rows_wanted_.empty() && !joins()) return Aim::kRows;
   if (surrender_is_next_ && may_surrender()) return Aim::kSurrender;
   // A host that joins is given what it will own: it need not ask for it as well.
-  const bool asks = core_.config.compare_interval_ms != 0 && !joins();
-  const bool is_quiet = core_.rest.rested_ms(now_ms) >= kLongRestMs && !lacks;
-  const auto put_off_ms = is_quiet ? (kIntervalsAtRest - 1) * core_.config.compare_interval_ms : 0;
+  const bool asks = run_.config.compare_interval_ms != 0 && !joins();
+  const bool is_quiet = run_.rest.rested_ms(now_ms) >= kLongRestMs && !lacks;
+  const auto put_off_ms = is_quiet ? (kIntervalsAtRest - 1) * run_.config.compare_interval_ms : 0;
   if (asks && now_ms >= next_periodic_ms_ + put_off_ms) {
-    for (const auto node : core_.peers.ids()) wanted_.insert(node);
+    for (const auto node : ring_.peers.ids()) wanted_.insert(node);
     next_periodic_ms_ = now_ms + some_interval_ms();
     return Aim::kEqual;
   }
@@ -290,9 +290,9 @@ std::optional<AntiEntropy::Aim> AntiEntropy::next_aim() {
 
 /// Not all nodes at once, nor each at the same time of each hour.
 std::int64_t AntiEntropy::some_interval_ms() {
-  const std::int64_t interval_ms = core_.config.compare_interval_ms;
+  const std::int64_t interval_ms = run_.config.compare_interval_ms;
   const auto spread = static_cast<std::uint64_t>(std::max<std::int64_t>(1, interval_ms / 2));
-  return interval_ms * 3 / 4 + static_cast<std::int64_t>(core_.random() % spread);
+  return interval_ms * 3 / 4 + static_cast<std::int64_t>(run_.random() % spread);
 }
 
 /// Whether that owner has all that it was to be given, on its disk.
@@ -306,39 +306,39 @@ bool AntiEntropy::is_sure_of(NodeId node) const {
 void AntiEntropy::surrender_what_others_have() {
   auto& all = pass_->not_owned;
   std::erase_if(all, [&](const Surrender::Confirmed& of) {
-    const auto keepers = core_.placement.head().keepers(of.kind, of.partition);
-    if (core_.bug(PlantedBug::kSurrenderUnconfirmed)) return false;
+    const auto keepers = ring_.placement.head().keepers(of.kind, of.partition);
+    if (run_.bug(PlantedBug::kSurrenderUnconfirmed)) return false;
     std::vector<NodeId> holders;
     for (const auto keeper : keepers) {
       const bool is_spared = of.kind == ItemKind::kBlock && pass_->spared[keeper].contains(of.partition);
       // Among many laptops one is always away, and their gate would keep all that they write.
-      const bool is_away = core_.is_left_to_compare(keeper) && core_.placement.head().roams(keeper);
+      const bool is_away = ring_.is_left_to_compare(keeper) && ring_.placement.head().roams(keeper);
       if (is_sure_of(keeper) && !is_spared && !pass_->not_had_by.contains({keeper, {of.kind, of.partition}})) {
         holders.push_back(keeper);
-      } else if (core_.wants_all(keeper, of.kind, of.partition) && !is_away) {
+      } else if (ring_.wants_all(keeper, of.kind, of.partition) && !is_away) {
         return true;
       }
     }
     return holders.empty() || pass_->unreadable.contains({of.kind, of.partition}) ||
-           !met_by(core_.placement.write_quorums(of.partition), holders);
+           !met_by(ring_.placement.write_quorums(of.partition), holders);
   });
-  if (core_.placement.head().id() == pass_->head) surrender_.begin(pass_->head, all);
+  if (ring_.placement.head().id() == pass_->head) surrender_.begin(pass_->head, all);
 }
 
 /// Begins again with the owners of a partition, if none of them had room for its blocks.
 void AntiEntropy::await_room_for_last_copies() {
   for (Shard partition = 0; partition < kPartitions; ++partition) {
-    const auto owners = core_.placement.head().owners(partition);
+    const auto owners = ring_.placement.head().owners(partition);
     const auto is_spared = [&](NodeId node) { return given_to_.contains(node) && given_to_[node].contains(partition); };
     if (owners.empty() || !std::ranges::all_of(owners, is_spared)) continue;
     for (const auto owner : owners) given_to_.erase(owner);
-    if (!std::ranges::all_of(owners, std::bind_front(&Core::is_full, &core_))) continue;
+    if (!std::ranges::all_of(owners, std::bind_front(&Ring::is_full, &ring_))) continue;
     obstacle_ =
         Obstacle{owners.front(),
                  {Errc::kNoSpace,
                   "the disk is too full for the last copies of some files; free some space there, "
                   "or let another host join. A leave also waits with old versions, unless you add --drop-history"}};
-    give_from_ms_ = core_.now.mono_ms + kAwaitRoomMs;
+    give_from_ms_ = run_.now.mono_ms + kAwaitRoomMs;
   }
 }
 
@@ -349,20 +349,20 @@ void AntiEntropy::end_giving() {
     given_to_[node] = std::move(pass_->spared[node]);
     if (obstacle_ && obstacle_->node == node) obstacle_.reset();
   }
-  give_from_ms_ = core_.now.mono_ms + kAgainMs;
-  if (leaves() && to_be_given().empty() && !core_.bug(PlantedBug::kLeaveLastCopies)) await_room_for_last_copies();
+  give_from_ms_ = run_.now.mono_ms + kAgainMs;
+  if (leaves() && to_be_given().empty() && !run_.bug(PlantedBug::kLeaveLastCopies)) await_room_for_last_copies();
   if (!to_be_given().empty()) return;
   if (std::exchange(past_, Past::kDue) == Past::kPutOff) {
-    give_from_ms_ = core_.now.mono_ms;
+    give_from_ms_ = run_.now.mono_ms;
     return given_to_.clear();
   }
   given_ = std::exchange(to_give_, std::nullopt);
-  give_from_ms_ = core_.now.mono_ms;
+  give_from_ms_ = run_.now.mono_ms;
   obstacle_.reset();
 }
 
 void AntiEntropy::end_pass() {
-  const auto now_ms = ended_ms_ = core_.now.mono_ms;
+  const auto now_ms = ended_ms_ = run_.now.mono_ms;
   switch (pass_->aim) {
     case Aim::kRows:
       was_for_rows_ = true;
@@ -372,17 +372,17 @@ void AntiEntropy::end_pass() {
       break;
     case Aim::kEqual:
       interrupted_ms_ = 0;
-      if (!pass_->rows_alone) core_.count(&Counters::compare_passes);
+      if (!pass_->rows_alone) run_.count(&Counters::compare_passes);
       surrender_is_next_ = true;
       std::erase_if(pass_->with, [&](NodeId n) { return !peers_.contains(n) || pass_->not_taken.contains(n); });
-      if (pass_->with_empty) core_.has_what_they_have(pass_->with);
+      if (pass_->with_empty) effects_.save_record(disk_.has_what_they_have(pass_->with));
       if (pass_->with_empty && !pass_->rows_alone) {
-        core_.has_their_blocks(pass_->with);
+        effects_.save_record(disk_.has_their_blocks(pass_->with));
         for (const auto node : pass_->with) taken_since_ms_[node] = pass_->began_ms;
       }
       std::erase_if(not_read_, [this](const auto& entry) {
         const auto [node, at_ms] = entry.second;
-        return core_.put_at(entry.first) != 0 || has_taken(node, at_ms + 1);
+        return disk_.put_at(entry.first) != 0 || has_taken(node, at_ms + 1);
       });
       started_ |= pass_->rows_alone;
       if (pass_->rows_alone && !pass_->with.empty()) {  // the blocks follow
@@ -390,7 +390,7 @@ void AntiEntropy::end_pass() {
         wanted_.merge(pass_->with);
       }
       if (wanted_.empty() && !pass_->left_over.empty()) {
-        next_pass_ms_ = now_ms + (core_.lacks_blocks() ? kSoonMs : kAgainMs);
+        next_pass_ms_ = now_ms + (disk_.lacks_blocks() ? kSoonMs : kAgainMs);
       }
       wanted_.merge(pass_->left_over);
       break;
@@ -398,7 +398,7 @@ void AntiEntropy::end_pass() {
       end_giving();
       break;
     case Aim::kSurrender:
-      horizon_.look_ended(core_.placement.head().id() == pass_->head);
+      horizon_.look_ended(ring_.placement.head().id() == pass_->head);
       surrender_what_others_have();
       surrender_is_next_ = false;
       // Comes again soon when something was lost on the way, or refused for a moment.
@@ -413,41 +413,41 @@ void AntiEntropy::begin_pass(Aim aim) {
   pass_.emplace();
   pass_->aim = aim;
   for (const auto partition : superseded_.take_outdated()) left_out_.erase(partition);
-  pass_->places = Places(core_.placement);
-  pass_->began_ms = core_.now.mono_ms;
-  pass_->head = core_.placement.head().id();
+  pass_->places = Places(ring_.placement);
+  pass_->began_ms = run_.now.mono_ms;
+  pass_->head = ring_.placement.head().id();
   if (aim == Aim::kSurrender) horizon_.look_begins();
-  for (Shard p = 0; aim == Aim::kGiveAll && p < kShards; ++p) pass_->floors.push_back(core_.dots.floor(p));
+  for (Shard p = 0; aim == Aim::kGiveAll && p < kShards; ++p) pass_->floors.push_back(disk_.dots.floor(p));
   if (pass_->only_gives()) {
-    for (const auto node : core_.placement.head().preference(0)) {
+    for (const auto node : ring_.placement.head().preference(0)) {
       const bool has_all = aim == Aim::kGiveAll && needs_no_gift(node);
-      if (node != core_.config.self && !has_all && core_.peers.healthy(node)) pass_->with.insert(node);
+      if (node != run_.config.self && !has_all && ring_.peers.healthy(node)) pass_->with.insert(node);
     }
   } else if (aim == Aim::kRows) {
     pass_->with = std::exchange(rows_wanted_, {});
     pass_->with_empty = pass_->rows_alone = true;
   } else {
-    pass_->with_empty = std::exchange(started_, false) || core_.dots.lacks_any() || core_.dots.lacks_blocks();
+    pass_->with_empty = std::exchange(started_, false) || disk_.dots.lacks_any() || disk_.dots.lacks_blocks();
     // A peer that cannot be reached now is wanted again when it is back.
     for (const auto node : std::exchange(wanted_, {})) {
-      if (!core_.peers.healthy(node)) continue;
+      if (!ring_.peers.healthy(node)) continue;
       pass_->with.insert(node);
-      pass_->with_empty |= may_have_last_copies(node) || (!core_.placement.head().roams(node) && !missed_blocks());
+      pass_->with_empty |= may_have_last_copies(node) || (!ring_.placement.head().roams(node) && !missed_blocks());
       // That peer may still think that this host goes without some blocks, and so offers none of them (left_out_).
-      pass_->with_empty |= !core_.roams() && !core_.placement.head().roams(node) && !has_taken(node, went_without_ms_);
+      pass_->with_empty |= !ring_.roams() && !ring_.placement.head().roams(node) && !has_taken(node, went_without_ms_);
     }
     // Not again for one of them that does not answer: the others' blocks would wait for it.
     pass_->rows_alone =
-        core_.dots.lacks_any() && std::none_of(pass_->with.begin(), pass_->with.end(),
-                                               [&](NodeId node) { return core_.has_compared_with(node); });
+        disk_.dots.lacks_any() && std::none_of(pass_->with.begin(), pass_->with.end(),
+                                               [&](NodeId node) { return disk_.has_compared_with(node); });
   }
   for (const auto node : pass_->with) peers_[node];
 }
 
 /// Each host begins elsewhere, so that a host which joins is not given one partition by all at once.
 AntiEntropy::Place AntiEntropy::next_place() const {
-  const auto& hosts = core_.placement.hosts();
-  const auto rank = static_cast<std::size_t>(std::distance(hosts.begin(), hosts.find(core_.config.self)));
+  const auto& hosts = ring_.placement.hosts();
+  const auto rank = static_cast<std::size_t>(std::distance(hosts.begin(), hosts.find(run_.config.self)));
   const auto& places = pass_->places;
   const auto first = rank * kPartitions / std::max<std::size_t>(1, hosts.size()) * places.of_partition();
   return places[(first + pass_->next) % places.size()];
@@ -457,13 +457,13 @@ AntiEntropy::Place AntiEntropy::next_place() const {
 /// than what this pass has given; and by a layout that came since, the node owns what it was not given.
 SyncStore AntiEntropy::floors_for(NodeId node, const Peer& peer) const {
   SyncStore out;
-  if (pass_->aim != Aim::kGiveAll || !peer.run || core_.placement.head().id() != pass_->head) return out;
+  if (pass_->aim != Aim::kGiveAll || !peer.run || ring_.placement.head().id() != pass_->head) return out;
   if (without_rows_.contains(node)) return out;
   out.run = *peer.run;
-  for (const auto p : core_.placement.shards()) {
+  for (const auto p : ring_.placement.shards()) {
     const bool whole = !pass_->unreadable.contains({ItemKind::kRow, p});
-    const auto floor = std::min(pass_->floors[p], core_.dots.floor(p));
-    if (whole && floor != Hlc{} && core_.placement.head().keeps(node, ItemKind::kRow, p))
+    const auto floor = std::min(pass_->floors[p], disk_.dots.floor(p));
+    if (whole && floor != Hlc{} && ring_.placement.head().keeps(node, ItemKind::kRow, p))
       out.floors.emplace_back(p, floor);
   }
   return out;
@@ -472,12 +472,12 @@ SyncStore AntiEntropy::floors_for(NodeId node, const Peer& peer) const {
 void AntiEntropy::ask_to_sync(NodeId node, Peer& peer) {
   if (!peer.syncs.empty()) return;
   if (!peer.syncs_from_ms) {
-    peer.syncs_as = core_.new_id();  // a late answer counts as well
-    peer.syncs_from_ms = core_.now.mono_ms;
+    peer.syncs_as = run_.new_id();  // a late answer counts as well
+    peer.syncs_from_ms = run_.now.mono_ms;
   }
-  core_.calls.ask(peer.syncs, node, floors_for(node, peer),
-                  {.id = peer.syncs_as, .wait_ms = kSyncMs, .ttl_ms = core_.patience_ms(node), .hears_late = true},
-                  std::bind_front(&AntiEntropy::synced, this));
+  net_.calls.ask(peer.syncs, node, floors_for(node, peer),
+                 {.id = peer.syncs_as, .wait_ms = kSyncMs, .ttl_ms = ring_.patience_ms(node), .hears_late = true},
+                 std::bind_front(&AntiEntropy::synced, this));
 }
 
 /// Asks the peers to sync, since a power cut there may still lose the data. Returns true once all have, without those
@@ -499,9 +499,9 @@ bool AntiEntropy::concerns(const Place& place) const {
   switch (pass_->aim) {
     case Aim::kEqual:
     case Aim::kRows:
-      return core_.keeps(place.first, place.second);
+      return ring_.keeps(place.first, place.second);
     case Aim::kSurrender:
-      return !core_.keeps(place.first, place.second);
+      return !ring_.keeps(place.first, place.second);
     case Aim::kGiveAll:
       break;
   }
@@ -510,10 +510,10 @@ bool AntiEntropy::concerns(const Place& place) const {
 
 /// In a large cluster, two hosts without a vote compare only while no owner is in reach.
 bool AntiEntropy::is_left_to_owners(Shard shard, NodeId peer) const {
-  const auto& placement = core_.placement;
-  if (!placement.head().splits_rows() || placement.owns(core_.config.self, shard) || placement.owns(peer, shard))
+  const auto& placement = ring_.placement;
+  if (!placement.head().splits_rows() || placement.owns(run_.config.self, shard) || placement.owns(peer, shard))
     return false;
-  return std::ranges::any_of(placement.head().owners(shard), [this](NodeId node) { return core_.peers.healthy(node); });
+  return std::ranges::any_of(placement.head().owners(shard), [this](NodeId node) { return ring_.peers.healthy(node); });
 }
 
 /// The blocks of a host that is short of room always differ from the others'. They are compared only where they may be
@@ -522,13 +522,13 @@ bool AntiEntropy::concerns(const Place& place, NodeId peer) const {
   const auto [kind, partition] = place;
   if (pass_->aim == Aim::kEqual && is_left_to_owners(partition, peer)) return false;
   if (kind == ItemKind::kRow) return true;
-  const bool peer_wants = core_.wants_all(peer, kind, partition);
+  const bool peer_wants = ring_.wants_all(peer, kind, partition);
   if (pass_->only_gives()) {
-    const bool gives_up = pass_->aim == Aim::kSurrender || leaves() || core_.bug(PlantedBug::kAwaitFullHost);
-    return peer_wants || (gives_up && core_.placement.owns(peer, partition));
+    const bool gives_up = pass_->aim == Aim::kSurrender || leaves() || run_.bug(PlantedBug::kAwaitFullHost);
+    return peer_wants || (gives_up && ring_.placement.owns(peer, partition));
   }
-  return core_.wants_all(core_.config.self, kind, partition) &&
-         (peer_wants || core_.lacks_blocks() || may_have_last_copies(peer));
+  return ring_.wants_all(run_.config.self, kind, partition) &&
+         (peer_wants || disk_.lacks_blocks() || may_have_last_copies(peer));
 }
 
 /// Gathers the sums of the partitions; of what this node does not own, the rows' clocks too.
@@ -550,10 +550,10 @@ void AntiEntropy::advance_pass() {
         }
       }
       if (kind == ItemKind::kRow) horizon_.look_found(sums_.clocks(partition)->oldest);
-      pass.not_owned.push_back({kind, partition, core_.changes(kind, partition)});
+      pass.not_owned.push_back({kind, partition, disk_.changes.count(kind, partition)});
     }
-    for (const auto keeper : core_.placement.keepers(kind, partition)) {
-      if (pass.only_gives() && !core_.placement.head().keeps(keeper, kind, partition)) continue;
+    for (const auto keeper : ring_.placement.keepers(kind, partition)) {
+      if (pass.only_gives() && !ring_.placement.head().keeps(keeper, kind, partition)) continue;
       auto* peer = peer_of(keeper);
       if (peer == nullptr || !concerns({kind, partition}, keeper)) continue;
       ++peer->places;
@@ -566,7 +566,7 @@ void AntiEntropy::advance_pass() {
 void AntiEntropy::drop_absent() {
   for (const auto& [node, peer] : peers_) {
     for (const auto& [place, walk] : peer.walks) {
-      if (core_.peers.healthy(node) || walk.exchanges == 0) continue;
+      if (ring_.peers.healthy(node) || walk.exchanges == 0) continue;
       pacer_of(node, place.first).lost();
       lacks(node, place);
     }
@@ -574,8 +574,8 @@ void AntiEntropy::drop_absent() {
   std::erase_if(peers_, [this](const auto& entry) {
     const auto& since_ms = entry.second.syncs_from_ms;
     // A disk that does not come to an end must not keep this pass, and with it all others, from theirs.
-    const bool hangs = pass_->aim == Aim::kSurrender && since_ms && core_.now.mono_ms - *since_ms > kSyncPatienceMs;
-    return hangs || !core_.peers.healthy(entry.first);
+    const bool hangs = pass_->aim == Aim::kSurrender && since_ms && run_.now.mono_ms - *since_ms > kSyncPatienceMs;
+    return hangs || !ring_.peers.healthy(entry.first);
   });
 }
 
@@ -589,8 +589,8 @@ void AntiEntropy::step(NodeId node, Peer& peer, bool all_sums) {
     const auto end = peer.sums.begin() + static_cast<std::ptrdiff_t>(count);
     peer.compared.assign(peer.sums.begin(), end);
     peer.sums.erase(peer.sums.begin(), end);
-    core_.calls.ask(peer.asked, node, ComparePartitions{peer.compared}, terms(),
-                    std::bind_front(&AntiEntropy::compared, this));
+    net_.calls.ask(peer.asked, node, ComparePartitions{peer.compared}, terms(),
+                   std::bind_front(&AntiEntropy::compared, this));
   }
   while (!peer.differing.empty() && !concerns(peer.differing.front(), node)) peer.differing.pop_front();
   // Two walks through the same blocks would fetch each of them twice.
@@ -601,7 +601,7 @@ void AntiEntropy::step(NodeId node, Peer& peer, bool all_sums) {
   const bool had_walks = !peer.walks.empty();
   for (auto it = peer.walks.begin(); it != peer.walks.end();)
     it = !it->second.asked.empty() || go_on(node, it->second) ? std::next(it) : peer.walks.erase(it);
-  if (had_walks && !core_.is_far(node)) return;
+  if (had_walks && !ring_.is_far(node)) return;
   while (has_room_for_walk(node, peer)) {
     const auto next = std::ranges::find_if(peer.differing, is_free);
     if (next == peer.differing.end() || !concerns(*next, node)) return;
@@ -616,7 +616,7 @@ void AntiEntropy::step(NodeId node, Peer& peer, bool all_sums) {
 bool AntiEntropy::has_room_for_walk(NodeId node, const Peer& peer) const {
   if (peer.walks.empty()) return true;
   const auto has_backlog = [](const auto& entry) { return entry.second.has_backlog(); };
-  return core_.is_far(node) && !core_.lags(node) && peer.walks.size() < kMostWalks &&
+  return ring_.is_far(node) && !ring_.lags(node) && peer.walks.size() < kMostWalks &&
          peer.row_window.is_open(peer.listing_bytes) && std::ranges::none_of(peer.walks, has_backlog);
 }
 
@@ -632,8 +632,8 @@ void AntiEntropy::compared(const Response<ComparePartitionsReply>& got) {
     const auto kind = sums[index].kind;
     const auto partition = sums[index].partition;
     const auto& known = still_spared_[got.from];
-    if (pass_->aim == Aim::kSurrender && kind == ItemKind::kBlock && core_.is_full(got.from) &&
-        known.contains(partition) && known.at(partition) == core_.changes(kind, partition)) {
+    if (pass_->aim == Aim::kSurrender && kind == ItemKind::kBlock && ring_.is_full(got.from) &&
+        known.contains(partition) && known.at(partition) == disk_.changes.count(kind, partition)) {
       pass_->spared[got.from].insert(partition);
       continue;
     }

@@ -35,7 +35,7 @@
 #include <utility>
 #include <vector>
 
-#include "cluster/core/core.h"
+#include "cluster/core/network/network.h"
 #include "cluster/core/network/window.h"
 #include "cluster/core/upkeep/horizon.h"
 #include "cluster/core/upkeep/pacer.h"
@@ -46,10 +46,14 @@
 
 namespace kinfs::cluster {
 
-class AntiEntropy {
+class AntiEntropy : Uses<Run, const Ring, OwnDisk, const Backlog, Effects, Network> {
  public:
-  AntiEntropy(Core& core, PartitionSums& sums, Horizon& horizon, Shedding& shedding)
-      : core_(core), sums_(sums), horizon_(horizon), shedding_(shedding), surrender_(core) {}
+  AntiEntropy(Uses shared, PartitionSums& sums, Horizon& horizon, Shedding& shedding)
+      : Uses(shared),
+        sums_(sums),
+        horizon_(horizon),
+        shedding_(shedding),
+        surrender_({run_, ring_, disk_, backlog_, effects_, net_}) {}
   void start();
   /// Call it before anything has saved in this tick.
   void tick();
@@ -176,7 +180,7 @@ class AntiEntropy {
   void abandon_pass();
   std::set<NodeId> to_be_given() const;
   bool needs_no_gift(NodeId node) const {
-    return given_to_.contains(node) || core_.placement.history().can_go_without(node);
+    return given_to_.contains(node) || ring_.placement.history().can_go_without(node);
   }
   bool may_give() const;
   void end_giving();
@@ -242,12 +246,11 @@ class AntiEntropy {
   /// A peer that is away leaves the pass as a whole (drop_absent).
   static CallTerms terms() { return {.outlasts_suspicion = true}; }
 
-  Core& core_;
   PartitionSums& sums_;
   Horizon& horizon_;
   Shedding& shedding_;
   Surrender surrender_;
-  SupersededBlocks superseded_{core_};
+  SupersededBlocks superseded_{{run_, ring_, disk_}};
   std::map<NodeId, Peer> peers_;  // of the pass
   std::optional<Pass> pass_;
   std::set<NodeId> wanted_;                        // peers for the next pass
@@ -285,7 +288,7 @@ class AntiEntropy {
   /// The same for a partition that this node does not own, and keeps while too many owners are full. It stands only for
   /// blocks that the peer alone has, so a peer with the expected sum has all that is here.
   std::map<std::uint16_t, std::map<NodeId, ItemSum>> only_theirs_;
-  /// Pass::spared of earlier passes, each with its Core::changes(). A full owner gets no blocks, so it lacks them
+  /// Pass::spared of earlier passes, each with its ChangeLog::count(). A full owner gets no blocks, so it lacks them
   /// still.
   std::map<NodeId, std::map<Shard, std::uint64_t>> still_spared_;
   std::map<Shard, Hlc> reaped_;                          // see CompareItemsReply

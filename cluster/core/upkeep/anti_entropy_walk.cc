@@ -29,16 +29,17 @@ LeafSet set_of(const std::vector<std::uint32_t>& leaves) {
 
 /// Keeps the blocks that a present version of a file may need, or one that is still to come; `with_past`, also those of
 /// this host's history. Returns whether there were others.
-bool keep_live(const Core& core, std::deque<Bytes>& blocks, bool with_past = false) {
-  const auto young_ms = core.config.reclaim_after_ms;
-  if (young_ms == 0 || core.dots.lacks_any() || !core.placement.reading().has_files_everywhere()) return false;
+bool keep_live(const Run& run, const Ring& ring, const OwnDisk& disk, std::deque<Bytes>& blocks,
+               bool with_past = false) {
+  const auto young_ms = run.config.reclaim_after_ms;
+  if (young_ms == 0 || disk.dots.lacks_any() || !ring.placement.reading().has_files_everywhere()) return false;
   std::optional<BlockKey> span;
   std::optional<std::set<Digest256>> live;
   const auto is_past = [&](const Bytes& name) {
     auto key = parse_block_key(name);
-    if (!key || key->volume != kVolumeHome || core.age_of(*key) < young_ms) return false;
+    if (!key || key->volume != kVolumeHome || disk.age_of(*key) < young_ms) return false;
     const auto hash = std::exchange(key->hash, {});
-    if (std::exchange(span, *key) != *key) live = blocks_in_use(core.store, *key, with_past);
+    if (std::exchange(span, *key) != *key) live = blocks_in_use(disk.store, *key, with_past);
     return live && !live->contains(hash);
   };
   return std::erase_if(blocks, is_past) != 0;
@@ -49,12 +50,12 @@ bool keep_live(const Core& core, std::deque<Bytes>& blocks, bool with_past = fal
 /// Whether this node roams, its line lags, and blocks are being sent already. Comparing would send them once more for
 /// each near host.
 bool AntiEntropy::blocks_fill_line(NodeId node, bool with_own_pass) const {
-  if (!core_.roams() || core_.placement.history().changing()) return false;
-  const auto ids = core_.peers.reached();
-  if (!core_.lags(node) && std::none_of(ids.begin(), ids.end(), [this](NodeId id) { return core_.lags(id); }))
+  if (!ring_.roams() || ring_.placement.history().changing()) return false;
+  const auto ids = ring_.peers.reached();
+  if (!ring_.lags(node) && std::none_of(ids.begin(), ids.end(), [this](NodeId id) { return ring_.lags(id); }))
     return false;
-  const auto journal = core_.store.block_hints(kJournal, 0, 1);
-  return (journal && !journal->empty()) || core_.peers.owed() != 0 || (with_own_pass && pass_);
+  const auto journal = disk_.store.block_hints(kJournal, 0, 1);
+  return (journal && !journal->empty()) || ring_.peers.owed() != 0 || (with_own_pass && pass_);
 }
 
 bool AntiEntropy::go_on(NodeId node, Walk& walk) {
@@ -83,23 +84,23 @@ bool AntiEntropy::go_on(NodeId node, Walk& walk) {
     exchange(node, walk);
     return true;
   }
-  cannot_list(core_.config.self, compared.error());
+  cannot_list(run_.config.self, compared.error());
   leave_over(node);
   lacks(node, walk.place);
-  if (pass_->aim == Aim::kGiveAll) obstacle_ = Obstacle{core_.config.self, compared.error()};
+  if (pass_->aim == Aim::kGiveAll) obstacle_ = Obstacle{run_.config.self, compared.error()};
   return false;
 }
 
 void AntiEntropy::ask_for_items(NodeId node, Walk& walk) {
   const auto [kind, partition] = walk.place;
   CompareItems compare{kind, partition, walk.after, {}};
-  const auto here = core_.store.leaf_sums(kind, partition);
+  const auto here = disk_.store.leaf_sums(kind, partition);
   for (const auto& leaf : here) compare.leaves.push_back(short_of(leaf));
   auto& peer = peers_.at(node);
-  const auto bytes = core_.is_far(node) ? peer.listing_bytes : 0;
+  const auto bytes = ring_.is_far(node) ? peer.listing_bytes : 0;
   peer.row_window.sent(bytes);
-  core_.calls.ask(walk.asked, node, std::move(compare), terms(),
-                  std::bind_front(&AntiEntropy::listed, this, walk.place, bytes));
+  net_.calls.ask(walk.asked, node, std::move(compare), terms(),
+                 std::bind_front(&AntiEntropy::listed, this, walk.place, bytes));
 }
 
 void AntiEntropy::listed(const Place& place, std::size_t bytes, const Response<CompareItemsReply>& got) {
@@ -127,7 +128,7 @@ void AntiEntropy::listed(const Place& place, std::size_t bytes, const Response<C
 /// The next page of what is here of the leaves that differ, with what the peer has there.
 Result<void> AntiEntropy::compare_page(Walk& walk) {
   const auto& theirs = *walk.theirs;
-  auto page = core_.store.items(walk.place.first, walk.place.second, walk.after, kPageItems, set_of(theirs.differing));
+  auto page = disk_.store.items(walk.place.first, walk.place.second, walk.after, kPageItems, set_of(theirs.differing));
   if (!page) return pass(std::move(page));
   std::optional<Bytes> last;  // up to which both sides are known; nullopt: to the end
   if (!page->complete) last = std::move(page->last);
@@ -142,13 +143,13 @@ Result<void> AntiEntropy::compare_page(Walk& walk) {
 
 /// Finds the items to fetch and to give, after Walk::after and up to `last`.
 void AntiEntropy::sort_out(Walk& walk, const std::vector<Item>& here, const std::optional<Bytes>& last) {
-  const bool skips_absent = core_.bug(PlantedBug::kCompareSkipsAbsent);
-  const bool only_gives = !core_.keeps(walk.place.first, walk.place.second) || (pass_->aim == Aim::kGiveAll && joins());
+  const bool skips_absent = run_.bug(PlantedBug::kCompareSkipsAbsent);
+  const bool only_gives = !ring_.keeps(walk.place.first, walk.place.second) || (pass_->aim == Aim::kGiveAll && joins());
   const auto& items = walk.theirs->items;
   auto there = std::upper_bound(items.begin(), items.end(), walk.after,
                                 [](const Bytes& after, const Item& item) { return after < item.key; });
-  const bool forgets = !only_gives && !core_.placement.owns(core_.config.self, walk.place.second) &&
-                       !core_.bug(PlantedBug::kGiveGravesBack);
+  const bool forgets = !only_gives && !ring_.placement.owns(run_.config.self, walk.place.second) &&
+                       !run_.bug(PlantedBug::kGiveGravesBack);
   Reap missed{walk.place.second, {}, forgets ? horizon_.believed(walk.theirs->reaped) : Hlc{}, {}};
   // One that is not here.
   const auto pass_by = [&] {
@@ -166,7 +167,7 @@ void AntiEntropy::sort_out(Walk& walk, const std::vector<Item>& here, const std:
     if (!differs) continue;
     walk.found = true;
     if (absent && (skips_absent || leave_shed(walk, item, /*is_here=*/true))) continue;
-    if (absent && item.grave != Hlc{} && item.grave <= missed.floor && may_reap(core_, item, missed.floor)) {
+    if (absent && item.grave != Hlc{} && item.grave <= missed.floor && may_reap(run_, disk_, item, missed.floor)) {
       missed.items.push_back(item);
       continue;
     }
@@ -223,48 +224,47 @@ void AntiEntropy::fetch_left_out(const Bytes& file_id, std::uint64_t size) {
       const auto walk = peer.walks.find({ItemKind::kBlock, partition});
       if (walk != peer.walks.end()) walk->second.left_out = {};
     }
-    if (!core_.store.usage().full) compare_all();
+    if (!disk_.store.usage().full) compare_all();
   }
 }
 
 Hlc AntiEntropy::reaped(const Place& place) const {
   const auto [kind, shard] = place;
   if (kind != ItemKind::kRow) return {};
-  return std::max(core_.floor(shard), reaped_.contains(shard) ? reaped_.at(shard) : Hlc{});
+  return std::max(disk_.floor(shard), reaped_.contains(shard) ? reaped_.at(shard) : Hlc{});
 }
 
 /// Erases rows that the owners have reaped without this keeper.
 void AntiEntropy::forget(const Reap& reap) {
   reaped_[reap.partition] = std::max(reaped_[reap.partition], reap.floor);
   Batch batch;
-  batch.erase_rows = rows_to_reap(core_, reap);
+  batch.erase_rows = rows_to_reap(run_, disk_, reap);
   // A put that only discards an old version leaves a row with an old clock.
   std::erase_if(batch.erase_rows, [this](const RowKey& key) {
-    return core_.store.has_hint(kJournal, key) || core_.store.has_hint(kWithheld, key);
+    return disk_.store.has_hint(kJournal, key) || disk_.store.has_hint(kWithheld, key);
   });
-  core_.count(&Counters::rows_reaped, batch.erase_rows.size());
-  core_.save(core_.new_id(), std::move(batch));
+  run_.count(&Counters::rows_reaped, batch.erase_rows.size());
+  effects_.save(run_.new_id(), std::move(batch));
 }
 
 /// Among many laptops, one always has a reclaimed block still, and it would go round for ever. Their new blocks come by
 /// the journal. So a near host takes the others only if a reference leads to them. If it cannot tell, it takes them
 /// once after it may have lost some.
 void AntiEntropy::leave_reclaimed(NodeId node, Walk& walk) {
-  const auto& layout = core_.placement.head();
+  const auto& layout = ring_.placement.head();
   if (walk.place.first == ItemKind::kRow || pass_->only_gives() || !layout.splits_rows() ||
-      core_.config.reclaim_after_ms == 0 || core_.roams() == layout.roams(node) ||
-      core_.bug(PlantedBug::kPassReclaimed))
+      run_.config.reclaim_after_ms == 0 || ring_.roams() == layout.roams(node) || run_.bug(PlantedBug::kPassReclaimed))
     return;
-  if (core_.roams()) return walk.give.clear();
-  if (core_.bug(PlantedBug::kSkipLaptopBlocks)) walk.fetch.clear();
-  if (core_.lacks_blocks()) return;
+  if (ring_.roams()) return walk.give.clear();
+  if (run_.bug(PlantedBug::kSkipLaptopBlocks)) walk.fetch.clear();
+  if (disk_.lacks_blocks()) return;
   std::optional<BlockKey> span;
   std::optional<std::set<Digest256>> referenced;
   const auto left = std::erase_if(walk.fetch, [&](const Bytes& name) {
     auto key = parse_block_key(name);
     if (!key) return false;
     const auto hash = std::exchange(key->hash, {});
-    if (std::exchange(span, *key) != *key) referenced = referenced_blocks(core_.store, *key);
+    if (std::exchange(span, *key) != *key) referenced = referenced_blocks(disk_.store, *key);
     return referenced ? !referenced->contains(hash) : taken_since_ms_.contains(node);
   });
   if (left == 0) return;
@@ -275,27 +275,27 @@ void AntiEntropy::leave_reclaimed(NodeId node, Walk& walk) {
 
 void AntiEntropy::put_off_past(Walk& walk) {
   if (pass_->aim != Aim::kGiveAll || walk.place.first == ItemKind::kRow || past_ == Past::kDue) return;
-  if (leaves() && keep_live(core_, walk.give)) past_ = Past::kPutOff;
+  if (leaves() && keep_live(run_, ring_, disk_, walk.give)) past_ = Past::kPutOff;
 }
 
 /// Gives nothing to a node without room, and notes if it lacks a block that must not go with this disk.
 void AntiEntropy::spare(NodeId node, Walk& walk) {
   auto lacked = std::exchange(walk.give, {});
   if (lacked.empty() || walk.place.first == ItemKind::kRow || !pass_->only_gives()) return;
-  if (core_.bug(PlantedBug::kAwaitFullHost)) return leave_over(node);
+  if (run_.bug(PlantedBug::kAwaitFullHost)) return leave_over(node);
   // A host that leaves reclaims nothing any more, so it would wait for ever with blocks that nobody needs.
-  const bool gives_up_disk = !core_.placement.history().is_member(core_.config.self);
-  if (leaves() && keep_live(core_, lacked, /*with_past=*/gives_up_disk) && lacked.empty()) return;
+  const bool gives_up_disk = !ring_.placement.history().is_member(run_.config.self);
+  if (leaves() && keep_live(run_, ring_, disk_, lacked, /*with_past=*/gives_up_disk) && lacked.empty()) return;
   pass_->spared[node].insert(walk.place.second);
-  still_spared_[node][walk.place.second] = core_.changes(ItemKind::kBlock, walk.place.second);
+  still_spared_[node][walk.place.second] = disk_.changes.count(ItemKind::kBlock, walk.place.second);
   walk.to_end = true;
 }
 
 /// Whether a change of members can end although that full host has refused rows. It is then like one that has missed
 /// writes. So it must have had the same duty before, and each read must still meet an owner that has the rows.
 bool AntiEntropy::spares_rows(NodeId node, Shard shard) {
-  if (pass_->aim != Aim::kGiveAll || !core_.is_full(node) || core_.bug(PlantedBug::kAwaitFullHost)) return false;
-  const auto& placement = core_.placement;
+  if (pass_->aim != Aim::kGiveAll || !ring_.is_full(node) || run_.bug(PlantedBug::kAwaitFullHost)) return false;
+  const auto& placement = ring_.placement;
   const bool votes = placement.head().owns(node, shard);
   for (const auto& [id, layout] : placement.active()) {
     if (votes ? !layout->owns(node, shard) : !layout->keeps(node, ItemKind::kRow, shard)) return false;
@@ -309,9 +309,9 @@ bool AntiEntropy::spares_rows(NodeId node, Shard shard) {
 
 void AntiEntropy::exchange(NodeId node, Walk& walk) {
   const bool rows = walk.place.first == ItemKind::kRow;
-  if (!core_.wants_all(core_.config.self, walk.place.first, walk.place.second)) walk.fetch.clear();
-  if (!core_.wants_all(node, walk.place.first, walk.place.second)) spare(node, walk);
-  const auto most_blocks = core_.lags(node) ? 1 : kBlockFetches;
+  if (!ring_.wants_all(run_.config.self, walk.place.first, walk.place.second)) walk.fetch.clear();
+  if (!ring_.wants_all(node, walk.place.first, walk.place.second)) spare(node, walk);
+  const auto most_blocks = ring_.lags(node) ? 1 : kBlockFetches;
   auto& peer = peers_.at(node);
   const auto may_send = [&](std::size_t most) {
     return peer.exchanges_of[walk.place.first] < most && peer.row_window.is_open();
@@ -322,7 +322,7 @@ void AntiEntropy::exchange(NodeId node, Walk& walk) {
     fetch(node, walk, key);
   }
   const auto& pacer = pacer_of(node, walk.place.first);
-  while (!walk.give.empty() && may_send(core_.is_far(node) ? pacer.far_window() : pacer.window())) {
+  while (!walk.give.empty() && may_send(ring_.is_far(node) ? pacer.far_window() : pacer.window())) {
     if (rows) {
       give_rows(node, walk);
       continue;
@@ -341,7 +341,7 @@ void AntiEntropy::exchange_more(NodeId node) {
 
 AntiEntropy::Exchange AntiEntropy::begin_exchange(NodeId node, Exchange exchange) {
   auto& peer = peers_.at(node);
-  if (!core_.is_far(node)) exchange.row_bytes = 0;
+  if (!ring_.is_far(node)) exchange.row_bytes = 0;
   peer.row_window.sent(exchange.row_bytes);
   ++peer.exchanges_of[exchange.place.first];
   if (const auto walk = peer.walks.find(exchange.place); walk != peer.walks.end()) ++walk->second.exchanges;
@@ -372,20 +372,20 @@ void AntiEntropy::fetch(NodeId node, Walk& walk, const Bytes& key) {
   if (walk.place.first == ItemKind::kRow) {
     auto row_key = parse_row_key(key);
     if (!row_key) return;
-    const auto here = core_.row(*row_key);
+    const auto here = disk_.row(*row_key);
     const auto exchange = begin_exchange(
         node, {.place = walk.place, .only_theirs = here && here->empty(), .row_bytes = peer.row_window.fetch_bytes()});
-    core_.calls.ask(peer.exchanges, node, ReadRow{*row_key}, terms(),
-                    std::bind_front(&AntiEntropy::row_fetched, this, exchange, *row_key));
+    net_.calls.ask(peer.exchanges, node, ReadRow{*row_key}, terms(),
+                   std::bind_front(&AntiEntropy::row_fetched, this, exchange, *row_key));
   } else {
     auto block_key = parse_block_key(key);
-    if (!block_key || core_.put_at(*block_key) != 0) return;  // it has come meanwhile
+    if (!block_key || disk_.put_at(*block_key) != 0) return;  // it has come meanwhile
     const auto is_asked_for = [&](const auto& other) { return other.second.fetching.contains(*block_key); };
-    if (core_.lags(node) && std::ranges::any_of(peers_, is_asked_for)) return leave_over(node, false);
+    if (ring_.lags(node) && std::ranges::any_of(peers_, is_asked_for)) return leave_over(node, false);
     peer.fetching.insert(*block_key);
     const auto exchange = begin_exchange(node, {.place = walk.place, .only_theirs = true});
-    core_.block_sender.fetch(peer.exchanges, node, {*block_key, /*with_age=*/true}, terms(),
-                             std::bind_front(&AntiEntropy::block_fetched, this, exchange, *block_key));
+    net_.block_sender.fetch(peer.exchanges, node, {*block_key, /*with_age=*/true}, terms(),
+                            std::bind_front(&AntiEntropy::block_fetched, this, exchange, *block_key));
   }
 }
 
@@ -395,21 +395,21 @@ void AntiEntropy::give_rows(NodeId node, Walk& walk) {
   std::size_t bytes = 0;
   // Several gifts should fit into the window.
   const auto most_bytes =
-      core_.is_far(node) ? std::min(peers_.at(node).row_window.bytes() / 4, kBytesPerGift) : kBytesPerGift;
+      ring_.is_far(node) ? std::min(peers_.at(node).row_window.bytes() / 4, kBytesPerGift) : kBytesPerGift;
   while (!walk.give.empty() && write.rows.size() < kRowsPerGift && bytes < most_bytes) {
     auto key = parse_row_key(walk.give.front());
     const bool fits =
         key && (write.rows.empty() || (key->volume == write.volume && key->partition_key == write.partition_key));
     if (key && !fits) break;
     walk.give.pop_front();
-    if (!key || core_.holds_back(*key, node)) {
+    if (!key || backlog_.holds_back(*key, node)) {
       lacks(node, walk.place);
       if (key) leave_over(node, true, true);
       continue;
     }
-    auto row = core_.row(*key);
+    auto row = disk_.row(*key);
     if (!row) cannot_give(node, walk.place, row.error());
-    if (!row || row->empty() || core_.withholding.covers(*key)) continue;
+    if (!row || row->empty() || backlog_.withholding.covers(*key)) continue;
     bytes += scan_weight(key->sort_key, *row);
     write.volume = key->volume;
     write.partition_key = std::move(key->partition_key);
@@ -419,26 +419,26 @@ void AntiEntropy::give_rows(NodeId node, Walk& walk) {
 }
 
 void AntiEntropy::give(NodeId node, const Place& place, WriteRows rows, std::size_t bytes) {
-  core_.count(&Counters::rows_exchanged, rows.rows.size());
+  run_.count(&Counters::rows_exchanged, rows.rows.size());
   const auto gift = begin_exchange(node, {.place = place, .gift = true, .row_bytes = bytes});
-  core_.calls.ask(peers_.at(node).exchanges, node, std::move(rows), terms(),
-                  std::bind_front(&AntiEntropy::gift_answered, this, gift));
+  net_.calls.ask(peers_.at(node).exchanges, node, std::move(rows), terms(),
+                 std::bind_front(&AntiEntropy::gift_answered, this, gift));
 }
 
 void AntiEntropy::give_block(NodeId node, Walk& walk, const Bytes& key) {
   auto block_key = parse_block_key(key);
   if (!block_key) return lacks(node, walk.place);
-  if (core_.block_sender.is_left_to_hints(*block_key)) {
+  if (net_.block_sender.is_left_to_hints(*block_key)) {
     lacks(node, walk.place);
     return leave_over(node);  // `kinfs sync` waits, since this may be the last copy
   }
-  auto write = core_.block_sender.stored(*block_key, node, BlockSender::Order::kAny);
+  auto write = net_.block_sender.stored(*block_key, node, BlockSender::Order::kAny);
   if (!write) return cannot_give(node, walk.place, write.error());
-  core_.count(&Counters::blocks_exchanged);
-  write->age_ms = core_.age_of(*block_key);
+  run_.count(&Counters::blocks_exchanged);
+  write->age_ms = disk_.age_of(*block_key);
   const auto gift = begin_exchange(node, {.place = walk.place, .gift = true, .row_bytes = write->payload()->size()});
-  core_.block_sender.send(peers_.at(node).exchanges, node, std::move(*write), terms(),
-                          std::bind_front(&AntiEntropy::gift_answered, this, gift));
+  net_.block_sender.send(peers_.at(node).exchanges, node, std::move(*write), terms(),
+                         std::bind_front(&AntiEntropy::gift_answered, this, gift));
 }
 
 void AntiEntropy::row_fetched(const Exchange& exchange, const RowKey& key, const Response<ReadRowReply>& got) {
@@ -446,49 +446,49 @@ void AntiEntropy::row_fetched(const Exchange& exchange, const RowKey& key, const
   const auto from = got.from;
   const auto& reply = *got;
   peers_.at(from).row_window.fetched(scan_weight(key.sort_key, reply.row));
-  auto stored = core_.row_for_round(key);
+  auto stored = disk_.row_for_round(key);
   if (!stored) return leave_over(from, true, true);  // damaged here: an error, and not absent
   const bool was_reaped =
-      stored->empty() && reply.row.is_grave() && core_.dots.dates().date_of(reply.row) <= reaped(exchange.place);
-  if (was_reaped && !core_.placement.owns(from, exchange.place.second)) return;  // that keeper will forget it too
-  core_.observe(reply.row);
-  const auto floor = core_.floor(exchange.place.second);
-  Row merged = core_.bug(PlantedBug::kAdoptPeersRow)
+      stored->empty() && reply.row.is_grave() && disk_.dots.dates().date_of(reply.row) <= reaped(exchange.place);
+  if (was_reaped && !ring_.placement.owns(from, exchange.place.second)) return;  // that keeper will forget it too
+  disk_.observe(reply.row);
+  const auto floor = disk_.floor(exchange.place.second);
+  Row merged = run_.bug(PlantedBug::kAdoptPeersRow)
                    ? reply.row
                    : merge(FlooredRow{*stored, floor}, FlooredRow{reply.row, horizon_.believed(reply.floor)},
-                           core_.dots.dates());
+                           disk_.dots.dates());
   if (merged != *stored) {
-    core_.count(&Counters::rows_exchanged);
-    if (has_dot_clash(merged)) core_.count(&Counters::dot_clashes);
+    run_.count(&Counters::rows_exchanged);
+    if (has_dot_clash(merged)) run_.count(&Counters::dot_clashes);
     Batch batch;
     batch.rows.emplace_back(key, merged);
-    const auto origin = core_.new_id();
-    core_.on_save_failure(origin, [this, from](const Error&) { leave_over(from, false); });
-    core_.save(origin, std::move(batch));
+    const auto origin = run_.new_id();
+    effects_.on_save_failure(origin, [this, from](const Error&) { leave_over(from, false); });
+    effects_.save(origin, std::move(batch));
   }
-  if (merged == reply.row || core_.withholding.covers(key)) return;
-  if (core_.holds_back(key, from)) return leave_over(from, true, true);
+  if (merged == reply.row || backlog_.withholding.covers(key)) return;
+  if (backlog_.holds_back(key, from)) return leave_over(from, true, true);
   give(from, exchange.place, {key.volume, key.partition_key, {{key.sort_key, std::move(merged)}}}, 0);
 }
 
 void AntiEntropy::block_fetched(const Exchange& exchange, const BlockKey& key, const BlockSender::Fetched& got) {
   peers_.at(got.from).fetching.erase(key);
   const bool is_unreadable = got ? !got->bytes : got.error->code == Errc::kCorrupt;
-  if (is_unreadable && core_.roams() && (not_read_.size() < Node::kMostMissed || not_read_.contains(key)))
-    not_read_[key] = {got.from, core_.now.mono_ms};
+  if (is_unreadable && ring_.roams() && (not_read_.size() < kMostMissed || not_read_.contains(key)))
+    not_read_[key] = {got.from, run_.now.mono_ms};
   if (!end_exchange(exchange, got)) return;
   if (!got->bytes) return leave_over(got.from, false, true);  // it named the block, and has not got its bytes
-  core_.count(&Counters::blocks_exchanged);
-  const auto origin = core_.new_id();
-  core_.on_save_failure(origin, [this, from = got.from](const Error&) { leave_over(from, false); });
-  core_.save_block(origin, key, got->bytes, got->age_ms);
+  run_.count(&Counters::blocks_exchanged);
+  const auto origin = run_.new_id();
+  effects_.on_save_failure(origin, [this, from = got.from](const Error&) { leave_over(from, false); });
+  effects_.save_block(origin, key, got->bytes, got->age_ms);
 }
 
 void AntiEntropy::gift_answered(const Exchange& gift, const Outcome& got) {
   auto& pacer = pacer_of(got.from, gift.place.first);
   if (got.is_silent) pacer.lost();
   if (!end_exchange(gift, got)) return;
-  pacer.confirmed(got.took_ms, core_.now.mono_ms);
+  pacer.confirmed(got.took_ms, run_.now.mono_ms);
   exchange_more(got.from);
 }
 
@@ -504,23 +504,23 @@ void AntiEntropy::begin_check() {
   std::vector<Item> items;
   auto& at = checking_ = checked_;
   while (at.places < Checked::kPlaces && at.kind() == kind && items.size() < kPageItems) {
-    auto page = core_.store.items(kind, static_cast<Shard>(at.places % kPartitions), at.after, kPageItems);
+    auto page = disk_.store.items(kind, static_cast<Shard>(at.places % kPartitions), at.after, kPageItems);
     if (!page) {
       page.error().text += "; restart kinfsd there for a repair, or remove that host with `kinfs leave --lost`";
-      obstacle_ = Obstacle{core_.config.self, page.error()};
-      give_from_ms_ = core_.now.mono_ms + kCheckAgainMs;
+      obstacle_ = Obstacle{run_.config.self, page.error()};
+      give_from_ms_ = run_.now.mono_ms + kCheckAgainMs;
       return;
     }
     std::ranges::move(page->items, std::back_inserter(items));
     at = page->complete ? Checked{at.places + 1, {}} : Checked{at.places, page->last};
   }
-  check_.emplace(core_, kind, std::move(items));
+  check_.emplace(CopyCheck::Uses(run_, ring_, disk_, backlog_, net_), kind, std::move(items));
 }
 
 /// Returns whether each item here has a sound copy on an owner.
 bool AntiEntropy::check_copies() {
-  if (checked_.places == Checked::kPlaces || core_.bug(PlantedBug::kLeaveLastCopies)) return true;
-  if (core_.now.mono_ms < give_from_ms_) return false;
+  if (checked_.places == Checked::kPlaces || run_.bug(PlantedBug::kLeaveLastCopies)) return true;
+  if (run_.now.mono_ms < give_from_ms_) return false;
   if (!check_) begin_check();
   if (!check_ || !check_->step()) return false;
   std::vector<Item> again;
@@ -529,10 +529,10 @@ bool AntiEntropy::check_copies() {
     const bool is_row = checked_.kind() == ItemKind::kRow;
     const auto row = is_row ? parse_row_key(name).value() : RowKey();
     const auto block = is_row ? BlockKey() : parse_block_key(name).value();
-    const auto owners = core_.placement.head().owners(is_row ? shard_of(row.volume, row.partition_key)
+    const auto owners = ring_.placement.head().owners(is_row ? shard_of(row.volume, row.partition_key)
                                                              : partition_of(block.volume, block_partition_key(block)));
-    const bool lacks_room = !is_row && std::ranges::all_of(owners, std::bind_front(&Core::is_full, &core_));
-    if (std::deque<Bytes> one{name}; lacks_room && keep_live(core_, one, /*with_past=*/true)) continue;
+    const bool lacks_room = !is_row && std::ranges::all_of(owners, std::bind_front(&Ring::is_full, &ring_));
+    if (std::deque<Bytes> one{name}; lacks_room && keep_live(run_, ring_, disk_, one, /*with_past=*/true)) continue;
     again.push_back({.key = name});
     obstacle_ = Obstacle{owners.front(),
                          {lacks_room ? Errc::kNoSpace : Errc::kUnavailable,
@@ -543,8 +543,8 @@ bool AntiEntropy::check_copies() {
     check_.reset();
     checked_ = checking_;
   } else {
-    check_.emplace(core_, checked_.kind(), std::move(again));
-    give_from_ms_ = core_.now.mono_ms + kCheckAgainMs;
+    check_.emplace(CopyCheck::Uses(run_, ring_, disk_, backlog_, net_), checked_.kind(), std::move(again));
+    give_from_ms_ = run_.now.mono_ms + kCheckAgainMs;
   }
   return false;
 }
@@ -557,27 +557,26 @@ void AntiEntropy::compare_partitions(const Message& message, const ComparePartit
     const auto& sum = theirs.sums[i];
     if (sums_.of(sum.kind, sum.partition) != sum) reply.differing.push_back(i);
   }
-  core_.send(core_.new_id(), message.from, message.id, core_.patience_ms(message.from), std::move(reply));
+  net_.send(run_.new_id(), message.from, message.id, ring_.patience_ms(message.from), std::move(reply));
 }
 
 void AntiEntropy::compare_items(const Message& message, const CompareItems& theirs) {
   if (theirs.kind == ItemKind::kBlock && blocks_fill_line(message.from, /*with_own_pass=*/true)) {
-    return core_.send(core_.new_id(), message.from, message.id, core_.patience_ms(message.from),
-                      Refusal{Error{Errc::kBusy, "blocks are on their way over a thin line"}});
+    return net_.send(run_.new_id(), message.from, message.id, ring_.patience_ms(message.from),
+                     Refusal{Error{Errc::kBusy, "blocks are on their way over a thin line"}});
   }
   CompareItemsReply reply;
   reply.reaped = reaped({theirs.kind, theirs.partition});
   reply.is_lean = theirs.kind == ItemKind::kBlock && shedding_.is_lean(theirs.partition);
-  const auto here = core_.store.leaf_sums(theirs.kind, theirs.partition);
+  const auto here = disk_.store.leaf_sums(theirs.kind, theirs.partition);
   for (std::uint32_t i = 0; i < std::min(kLeaves, theirs.leaves.size()); ++i) {
     if (short_of(here[i]) != theirs.leaves[i]) reply.differing.push_back(i);
   }
   if (!reply.differing.empty()) {
-    auto page = core_.store.items(theirs.kind, theirs.partition, theirs.after, kAnswerItems, set_of(reply.differing));
+    auto page = disk_.store.items(theirs.kind, theirs.partition, theirs.after, kAnswerItems, set_of(reply.differing));
     if (!page) {
-      core_.count(&Counters::refused);
-      return core_.send(core_.new_id(), message.from, message.id, core_.patience_ms(message.from),
-                        Refusal{page.error()});
+      run_.count(&Counters::refused);
+      return net_.send(run_.new_id(), message.from, message.id, ring_.patience_ms(message.from), Refusal{page.error()});
     }
     reply.items = std::move(page->items);
     reply.all = page->complete;
@@ -587,7 +586,7 @@ void AntiEntropy::compare_items(const Message& message, const CompareItems& thei
     const auto key = parse_block_key(reply.items[i].key);
     if (key && superseded_.has(*key, reply.items[i].put_at)) reply.superseded.push_back(i);
   }
-  core_.send(core_.new_id(), message.from, message.id, core_.patience_ms(message.from), std::move(reply));
+  net_.send(run_.new_id(), message.from, message.id, ring_.patience_ms(message.from), std::move(reply));
 }
 
 }  // namespace kinfs::cluster

@@ -23,35 +23,35 @@ void Contacts::start(NodeMeta& meta, bool is_new) {
   for (auto& [node, contact] : book_.members) {
     if (contact.left != Contact::kPresent) continue;
     contact.left = next_departure();
-    contact.left_clock = std::max(contact.left_clock, core_.clock.last());  // above all that the last run has seen
-    if (core_.dots.nothing_lost()) continue;
+    contact.left_clock = std::max(contact.left_clock, run_.clock.last());  // above all that the last run has seen
+    if (disk_.dots.nothing_lost()) continue;
     // The member may have the only copy of a version that this disk has lost, and none of its blocks.
-    const auto from = earlier_by(core_.age_ms(), core_.config.reclaim_after_ms);
+    const auto from = earlier_by(disk_.age_ms(), run_.config.reclaim_after_ms);
     contact.sent_from = contact.sent_until == 0 ? from : std::min(contact.sent_from, from);
-    contact.sent_until = std::max(contact.sent_until, core_.age_ms() + kForgottenAgeMs);
+    contact.sent_until = std::max(contact.sent_until, disk_.age_ms() + kForgottenAgeMs);
   }
-  if (!book_.is_kept && may_be_kept()) begin(core_.clock.last(), !is_new);
-  meta = core_.dots.with_contacts(this, book_);
+  if (!book_.is_kept && may_be_kept()) begin(run_.clock.last(), !is_new);
+  meta = disk_.dots.with_contacts(this, book_);
 }
 
 /// Numbers go by the age, so that they still grow after a damaged disk has lost the book.
 std::uint64_t Contacts::next_departure() {
-  book_.departures = std::max(book_.departures + 1, core_.age_ms());
+  book_.departures = std::max(book_.departures + 1, disk_.age_ms());
   return book_.departures;
 }
 
-bool Contacts::may_return(NodeId node) const { return core_.placement.hosts().contains(node) && !core_.bans.has(node); }
+bool Contacts::may_return(NodeId node) const { return ring_.placement.hosts().contains(node) && !ring_.bans.has(node); }
 
 bool Contacts::may_be_kept() const {
-  return core_.config.reclaim_after_ms != 0 && core_.placement.head().has_files_everywhere() &&
-         core_.placement.reading().has_files_everywhere();
+  return run_.config.reclaim_after_ms != 0 && ring_.placement.head().has_files_everywhere() &&
+         ring_.placement.reading().has_files_everywhere();
 }
 
 /// `has_past`: members may have learned of anything here. `clock` is above what they have sent so far.
 void Contacts::begin(Hlc clock, bool has_past) {
   book_.is_kept = true;
-  for (const auto node : core_.placement.hosts()) {
-    if (!has_past || node == core_.config.self) continue;
+  for (const auto node : ring_.placement.hosts()) {
+    if (!has_past || node == run_.config.self) continue;
     keep_all_for(node, clock);
   }
 }
@@ -59,23 +59,23 @@ void Contacts::begin(Hlc clock, bool has_past) {
 /// Keeps all that the member may have come to need since its last inventory here. The laptops of a large cluster leave
 /// that to the near hosts: one of them has always missed a member, and would keep the others from freeing anything.
 void Contacts::keep_all_for(NodeId node, Hlc clock) {
-  if (core_.roams() && core_.placement.head().splits_rows() && !core_.bug(PlantedBug::kKeepAllOnLaptops)) return;
+  if (ring_.roams() && ring_.placement.head().splits_rows() && !run_.bug(PlantedBug::kKeepAllOnLaptops)) return;
   const auto listed_at = listed_at_[node];
-  auto sent_from = earlier_by(listed_at, core_.config.reclaim_after_ms);
+  auto sent_from = earlier_by(listed_at, run_.config.reclaim_after_ms);
   auto& contact = book_.members[node];
   if (contact.sent_until != 0) sent_from = std::min(sent_from, contact.sent_from);
-  contact = {listed_at, next_departure(), {}, clock, sent_from, core_.age_ms() + kForgottenAgeMs};
+  contact = {listed_at, next_departure(), {}, clock, sent_from, disk_.age_ms() + kForgottenAgeMs};
 }
 
 /// Returns whether a member has gone. It may have been the only one that kept blocks for a roaming host, for which no
 /// change of members waits.
 bool Contacts::forget_former_members() {
   if (std::erase_if(book_.members, [this](const auto& entry) { return !may_return(entry.first); }) == 0) return false;
-  for (const auto node : core_.placement.hosts()) {
+  for (const auto node : ring_.placement.hosts()) {
     const bool is_present = book_.members.contains(node) && book_.members.at(node).left == Contact::kPresent;
-    const bool is_away = node != core_.config.self && may_return(node) && !is_present;
-    if (is_away && core_.placement.head().roams(node) && !core_.bug(PlantedBug::kLeaveWithContacts))
-      keep_all_for(node, core_.clock.last());
+    const bool is_away = node != run_.config.self && may_return(node) && !is_present;
+    if (is_away && ring_.placement.head().roams(node) && !run_.bug(PlantedBug::kLeaveWithContacts))
+      keep_all_for(node, run_.clock.last());
   }
   return true;
 }
@@ -86,45 +86,45 @@ void Contacts::tick() {
     book_ = {book_.departures, false, {}};
     listed_at_.clear();
   } else if (has_changed) {
-    begin(core_.clock.last(), true);
+    begin(run_.clock.last(), true);
   }
   has_changed |= forget_former_members();
   for (auto& [node, contact] : book_.members) {
-    if (contact.left != Contact::kPresent || core_.peers.healthy(node)) continue;
+    if (contact.left != Contact::kPresent || ring_.peers.healthy(node)) continue;
     // A member that is heard and does not answer still learns of versions: this node answers it.
     const auto& heard = heard_.at(node);
-    const auto silent_ms = core_.now.mono_ms - heard.mono_ms;
-    if (silent_ms < core_.config.suspect_after_ms) continue;
+    const auto silent_ms = run_.now.mono_ms - heard.mono_ms;
+    if (silent_ms < run_.config.suspect_after_ms) continue;
     contact.left = next_departure();
-    contact.left_clock = later_by(heard.clock, silent_ms + core_.config.request_timeout_ms);
+    contact.left_clock = later_by(heard.clock, silent_ms + run_.config.request_timeout_ms);
     has_changed = true;
   }
-  if (has_changed) save(core_.new_id());
+  if (has_changed) save(run_.new_id());
 }
 
 void Contacts::heard(NodeId node, Hlc clock) {
   if (!book_.is_kept || !may_return(node)) return;
   auto& heard = heard_[node];
-  heard = {std::max(heard.clock, clock), core_.now.mono_ms};
+  heard = {std::max(heard.clock, clock), run_.now.mono_ms};
   auto& contact = book_.members[node];
   if (std::exchange(contact.left, Contact::kPresent) == Contact::kPresent) return;
   contact.left_clock = heard.clock;
-  const auto origin = core_.new_id();
+  const auto origin = run_.new_id();
   save(origin);
-  core_.after_sync(origin, [] {});  // a power cut must not hide that the member was here
+  effects_.after_sync(origin, [] {});  // a power cut must not hide that the member was here
 }
 
 void Contacts::sent_block(NodeId node, std::uint64_t age_ms) {
   const auto it = book_.members.find(node);
   if (it == book_.members.end()) return;
   auto& contact = it->second;
-  const auto put_at = earlier_by(core_.age_ms(), age_ms);
+  const auto put_at = earlier_by(disk_.age_ms(), age_ms);
   if (contact.sent_from <= put_at && put_at <= contact.sent_until) return;
   // The record precedes the block on the disk. It takes in a little more, so that most blocks need no save.
-  const auto step_ms = std::min<std::uint64_t>(kMostSentStepMs, core_.config.reclaim_after_ms / kSentStepsPerTime);
+  const auto step_ms = std::min<std::uint64_t>(kMostSentStepMs, run_.config.reclaim_after_ms / kSentStepsPerTime);
   if (contact.sent_until == 0 || put_at < contact.sent_from) contact.sent_from = earlier_by(put_at, step_ms);
   contact.sent_until = std::max(contact.sent_until, put_at + step_ms);
-  save(core_.new_id());
+  save(run_.new_id());
 }
 
 void Contacts::listed(NodeId node, std::uint64_t began_at, Hlc clock, const std::vector<ContactClocks>& theirs,
@@ -135,26 +135,26 @@ void Contacts::listed(NodeId node, std::uint64_t began_at, Hlc clock, const std:
   contact.listed_at = listed_at_[node] = began_at;
   contact.listed_clock = clock;
   // A version comes within reclaim_after_ms of its blocks. So the inventory has the trees of all earlier blocks.
-  contact.sent_from = std::max(contact.sent_from, earlier_by(began_at, core_.config.reclaim_after_ms));
-  contact.sent_until = std::min(contact.sent_until, core_.age_ms());
+  contact.sent_from = std::max(contact.sent_from, earlier_by(began_at, run_.config.reclaim_after_ms));
+  contact.sent_until = std::min(contact.sent_until, disk_.age_ms());
   if (contact.sent_until < contact.sent_from) contact.sent_from = contact.sent_until = 0;
   for (const auto& other : theirs) {
     const auto own = book_.members.find(other.node);
     if (own == book_.members.end() || own->second.left == Contact::kPresent) continue;
     if (other.listed > own->second.left_clock) book_.members.erase(own);
   }
-  const auto origin = core_.new_id();
-  core_.on_save_failure(origin, [this, before](const Error&) {
+  const auto origin = run_.new_id();
+  effects_.on_save_failure(origin, [this, before](const Error&) {
     book_ = before;
     listed_at_.clear();
-    (void)core_.dots.with_contacts(this, book_);
+    (void)disk_.dots.with_contacts(this, book_);
   });
   save(origin, std::move(batch));
 }
 
 void Contacts::save(std::uint64_t origin, Batch batch) {
-  batch.meta = core_.dots.with_contacts(this, book_);
-  core_.save(origin, std::move(batch));
+  batch.meta = disk_.dots.with_contacts(this, book_);
+  effects_.save(origin, std::move(batch));
 }
 
 std::vector<ContactClocks> Contacts::clocks() const {
@@ -183,7 +183,7 @@ bool Contacts::stand_for(const ContactClocks& theirs) {
 
 std::vector<NodeId> Contacts::keepers_of(const TreeRef& ref) const {
   std::vector<NodeId> out;
-  if (!book_.is_kept || ref.unused_since == 0 || core_.bug(PlantedBug::kForgetAbsent)) return out;
+  if (!book_.is_kept || ref.unused_since == 0 || run_.bug(PlantedBug::kForgetAbsent)) return out;
   if (ref.kept_for != NodeId{}) {
     // The member that has taken a later inventory of the namer knows the tree too. Nobody may if the namer is gone.
     const bool stays = may_return(ref.kept_for) && (book_.members.contains(ref.named_by) || !may_return(ref.named_by));
@@ -198,7 +198,7 @@ std::vector<NodeId> Contacts::keepers_of(const TreeRef& ref) const {
 
 std::vector<NodeId> Contacts::senders_of(std::uint64_t put_at) const {
   std::vector<NodeId> out;
-  if (put_at == 0 || core_.bug(PlantedBug::kForgetAbsent) || core_.bug(PlantedBug::kReclaimYoung)) return out;
+  if (put_at == 0 || run_.bug(PlantedBug::kForgetAbsent) || run_.bug(PlantedBug::kReclaimYoung)) return out;
   for (const auto& [node, contact] : book_.members) {
     if (contact.sent_from <= put_at && put_at <= contact.sent_until) out.push_back(node);
   }

@@ -23,13 +23,13 @@
 #include <optional>
 #include <vector>
 
-#include "cluster/core/core.h"
+#include "cluster/core/effects/effects.h"
 
 namespace kinfs::cluster {
 
-class Contacts {
+class Contacts : Uses<Run, const Ring, OwnDisk, Effects> {
  public:
-  explicit Contacts(Core& core) : core_(core) {}
+  explicit Contacts(Uses shared) : Uses(shared) {}
   /// Ends the contacts of the last run, and enters that into `meta`, the record of this start. `is_new`: the disk is.
   void start(NodeMeta& meta, bool is_new);
   void tick();
@@ -67,7 +67,6 @@ class Contacts {
   void begin(Hlc clock, bool has_past);
   void save(std::uint64_t origin, Batch batch = {});
 
-  Core& core_;
   ContactBook book_;
   std::map<NodeId, Heard> heard_;
   std::map<NodeId, std::uint64_t> listed_at_;  // Contact::listed_at of this start; it outlives the record

@@ -20,14 +20,14 @@ NodeId take_last(std::vector<NodeId>& nodes) {
 }  // namespace
 
 CopyCheck::Owners CopyCheck::owners_in_reach(Shard shard) const {
-  const auto all = core_.placement.head().owners(shard);
+  const auto all = ring_.placement.head().owners(shard);
   Owners out(all.rbegin(), all.rend());
-  std::erase_if(out, [this](NodeId owner) { return !core_.peers.healthy(owner); });
+  std::erase_if(out, [this](NodeId owner) { return !ring_.peers.healthy(owner); });
   return out;
 }
 
 bool CopyCheck::step() {
-  core_.tick_soon();
+  run_.tick_soon();
   if (!asked_.empty()) return false;
   const auto end =
       std::min(items_.size(), next_ + (kind_ == ItemKind::kRow ? kRowsCheckedAtOnce : kBlocksCheckedAtOnce));
@@ -50,18 +50,18 @@ template <class Write>
 void CopyCheck::give(const Bytes& key, const Write& write, Owners left) {
   if (left.empty()) return unconfirmed_.push_back(key);
   const auto owner = take_last(left);
-  core_.calls.ask(asked_, owner, write, {.least_wait_ms = kCheckWaitsMs}, [this, key, write, left](const Outcome& got) {
+  net_.calls.ask(asked_, owner, write, {.least_wait_ms = kCheckWaitsMs}, [this, key, write, left](const Outcome& got) {
     if (!got) give(key, write, left);
   });
 }
 
 void CopyCheck::ask(const RowKey& key, Owners left) {
-  const auto row = core_.row(key);
+  const auto row = disk_.row(key);
   if (!row && !is_lost(row.error())) unconfirmed_.push_back(row_key_bytes(key));
-  if (!row || !row->is_live() || core_.withholding.covers(key)) return;
+  if (!row || !row->is_live() || backlog_.withholding.covers(key)) return;
   if (left.empty()) {
     auto owners = owners_of(key);
-    std::erase_if(owners, [&](NodeId owner) { return core_.holds_back(key, owner); });
+    std::erase_if(owners, [&](NodeId owner) { return backlog_.holds_back(key, owner); });
     const WriteRows write{key.volume, key.partition_key, {{key.sort_key, *row}}, /*sync=*/true};
     return give(row_key_bytes(key), write, std::move(owners));
   }
@@ -70,7 +70,7 @@ void CopyCheck::ask(const RowKey& key, Owners left) {
     const auto is_seen = [&](const Version& version) { return got->row.context.has_seen(version); };
     if (!got || !(got->same || std::ranges::all_of(versions, is_seen))) ask(key, left);
   };
-  core_.calls.ask(asked_, owner, ReadRow{key, row->fingerprint()}, {}, answered);
+  net_.calls.ask(asked_, owner, ReadRow{key, row->fingerprint()}, {}, answered);
 }
 
 void CopyCheck::ask(const BlockSet& blocks, Owners left) {
@@ -82,19 +82,19 @@ void CopyCheck::ask(const BlockSet& blocks, Owners left) {
     return;
   }
   const auto owner = take_last(left);
-  core_.calls.ask(asked_, owner, SyncBlocks{.blocks = blocks, .checks = true}, {.least_wait_ms = kCheckWaitsMs},
-                  [this, blocks, left](const Response<SyncBlocksReply>& got) {
-                    if (!got || !got->all) ask(blocks, left);
-                  });
+  net_.calls.ask(asked_, owner, SyncBlocks{.blocks = blocks, .checks = true}, {.least_wait_ms = kCheckWaitsMs},
+                 [this, blocks, left](const Response<SyncBlocksReply>& got) {
+                   if (!got || !got->all) ask(blocks, left);
+                 });
 }
 
 void CopyCheck::give(const BlockKey& key) {
-  const auto bytes = core_.store.get_block(key);
+  const auto bytes = disk_.store.get_block(key);
   if (!bytes && !is_lost(bytes.error())) unconfirmed_.push_back(block_key_bytes(key));
   if (!bytes) return;
   auto owners = owners_of(key);
-  std::erase_if(owners, std::bind_front(&Core::is_full, &core_));
-  give(block_key_bytes(key), WriteBlock{key, *bytes, /*sync=*/true, {}, core_.age_of(key)}, std::move(owners));
+  std::erase_if(owners, std::bind_front(&Ring::is_full, &ring_));
+  give(block_key_bytes(key), WriteBlock{key, *bytes, /*sync=*/true, {}, disk_.age_of(key)}, std::move(owners));
 }
 
 }  // namespace kinfs::cluster

@@ -10,14 +10,15 @@
 #include <deque>
 #include <vector>
 
-#include "cluster/core/core.h"
+#include "cluster/core/network/network.h"
 
 namespace kinfs::cluster {
 
-class CopyCheck {
+class CopyCheck : public Uses<Run, const Ring, const OwnDisk, const Backlog, Network> {
  public:
   /// This node must own none of the items in the head. Destroying the check cancels its calls.
-  CopyCheck(Core& core, ItemKind kind, std::vector<Item> items) : core_(core), kind_(kind), items_(std::move(items)) {}
+  CopyCheck(Uses shared, ItemKind kind, std::vector<Item> items)
+      : Uses(shared), kind_(kind), items_(std::move(items)) {}
   /// Call it in each tick until it returns true. Then all items have had their turn.
   bool step();
   const std::vector<Item>& items() const { return items_; }
@@ -37,7 +38,6 @@ class CopyCheck {
   template <class Write>
   void give(const Bytes& key, const Write& write, Owners left);
 
-  Core& core_;
   ItemKind kind_;
   std::vector<Item> items_;
   std::size_t next_ = 0;

@@ -11,15 +11,15 @@ namespace kinfs::cluster {
 namespace {
 
 /// Looks at the middle of the file, which a search for types and tags leaves out.
-bool seems_whole(const Core& core, const TreeRef& ref) {
+bool seems_whole(const OwnDisk& disk, const TreeRef& ref) {
   const auto& tree = ref.tree;
   const BlockKey root{ref.row.volume, tree.file_id, 0, tree.root};
-  if (tree.level == 0) return core.has_block(root);
-  const auto bytes = core.store.read_block(root, {});
+  if (tree.level == 0) return disk.has_block(root);
+  const auto bytes = disk.store.read_block(root, {});
   const auto below = bytes ? children({tree.level, 0, tree.root}, **bytes) : std::vector<Subtree>();
   if (below.empty()) return false;
   const auto& middle = below[below.size() / 2];
-  return core.has_block({root.volume, tree.file_id, span_of(middle.level, middle.index), middle.hash});
+  return disk.has_block({root.volume, tree.file_id, span_of(middle.level, middle.index), middle.hash});
 }
 
 }  // namespace
@@ -29,18 +29,18 @@ std::optional<std::vector<TreeRef>> refs_of_file(const Reader& store, const Bloc
   return page ? std::optional(std::move(page->refs)) : std::nullopt;
 }
 
-EvictionOrder::File EvictionOrder::look_at(const Core& core, const BlockKey& block) {
-  const auto refs = refs_of_file(core.store, block).value_or(std::vector<TreeRef>());
+EvictionOrder::File EvictionOrder::look_at(const Run& run, const OwnDisk& disk, const BlockKey& block) {
+  const auto refs = refs_of_file(disk.store, block).value_or(std::vector<TreeRef>());
   const auto is_here = [&](const TreeRef& ref) {
-    return ref.holder.empty() && ref.unused_since == 0 && seems_whole(core, ref);
+    return ref.holder.empty() && ref.unused_since == 0 && seems_whole(disk, ref);
   };
   // The history of another host may keep old blocks of any file from being reclaimed.
-  return {.has_past = core.config.reclaim_after_ms != 0 || std::ranges::any_of(refs, is_of_past),
+  return {.has_past = run.config.reclaim_after_ms != 0 || std::ranges::any_of(refs, is_of_past),
           .is_fragment = std::ranges::none_of(refs, is_here)};
 }
 
-bool EvictionOrder::survey_some(const Core& core) {
-  const auto& store = core.store;
+bool EvictionOrder::survey_some(const Run& run, const OwnDisk& disk) {
+  const auto& store = disk.store;
   for (std::size_t items = 0; partition_ < kPartitions && items < kPageItems;) {
     const bool is_empty = store.sum(ItemKind::kBlock, partition_).items == 0;
     const auto page =
@@ -51,7 +51,7 @@ bool EvictionOrder::survey_some(const Core& core) {
       if (!key) continue;
       const auto [it, is_new] = files_.try_emplace(key->file_id);
       auto& file = it->second;
-      if (is_new) file = look_at(core, *key);
+      if (is_new) file = look_at(run, disk, *key);
       file.put_at = std::max(file.put_at, item.put_at);
       file.bytes += item.bytes;
       if (spans_.empty() || !spans_.back().second.has(*key))
@@ -63,7 +63,7 @@ bool EvictionOrder::survey_some(const Core& core) {
   return partition_ == kPartitions;
 }
 
-std::deque<EvictedSpan> EvictionOrder::take(const Node::FileRanks& in_use, std::uint64_t room_bytes) {
+std::deque<EvictedSpan> EvictionOrder::take(const FileRanks& in_use, std::uint64_t room_bytes) {
   using enum EvictedSpan::Part;
   enum Turn { kFragment, kWhole, kNewest, kUsed };
   std::vector<File*> spare;

@@ -6,7 +6,7 @@
 #include <deque>
 #include <map>
 
-#include "cluster/core/core.h"
+#include "cluster/core/disk/own_disk.h"
 
 namespace kinfs::cluster {
 
@@ -35,10 +35,10 @@ std::optional<std::vector<TreeRef>> refs_of_file(const Reader& store, const Bloc
 class EvictionOrder {
  public:
   /// Reads for some milliseconds. Returns whether all blocks are found.
-  bool survey_some(const Core& core);
+  bool survey_some(const Run& run, const OwnDisk& disk);
   /// Among the spare files, those go first of which only a part is here, then large before small, then old before new.
   /// The newest quarter of the room goes last, since programs may be reading it now.
-  std::deque<EvictedSpan> take(const Node::FileRanks& in_use, std::uint64_t room_bytes);
+  std::deque<EvictedSpan> take(const FileRanks& in_use, std::uint64_t room_bytes);
 
  private:
   struct File {
@@ -46,7 +46,7 @@ class EvictionOrder {
     bool has_past = false, is_fragment = false;
     std::tuple<int, std::int64_t, std::uint64_t> turn = {};
   };
-  static File look_at(const Core& core, const BlockKey& block);
+  static File look_at(const Run& run, const OwnDisk& disk, const BlockKey& block);
 
   std::uint16_t partition_ = 0;
   Bytes after_;

@@ -31,16 +31,16 @@
 #include <utility>
 #include <vector>
 
-#include "cluster/core/core.h"
+#include "cluster/core/effects/effects.h"
 
 namespace kinfs::cluster {
 
-class Horizon {
+class Horizon : Uses<Run, const Ring, OwnDisk, Effects> {
  public:
-  explicit Horizon(Core& core) : core_(core) {}
+  explicit Horizon(Uses shared) : Uses(shared) {}
   void start();
   /// Puts with a clock up to the limit get a new clock.
-  Hlc limit() const { return std::max({core_.dots.horizon(), learned_, guess_}); }
+  Hlc limit() const { return std::max({disk_.dots.horizon(), learned_, guess_}); }
   /// Whether limit() is above all floors: since its start, this node has heard each member, or one for which this held
   /// and whose clock is not far ahead. Once true, it stays so.
   bool can_date() const { return can_date_; }
@@ -81,7 +81,6 @@ class Horizon {
   bool is_ahead() const;
   void reached(Hlc clock);
 
-  Core& core_;
   struct Heard {
     Hlc clock;
     std::int64_t real_ms = 0;  // when it was heard
@@ -94,7 +93,7 @@ class Horizon {
   // Upper bounds for all floors (reaper.h), for a disk that is new or may be an older one: the highest limit that other
   // nodes have sent, and a guess by the wall clock until they have.
   Hlc learned_, guess_;
-  std::set<NodeId> limits_from_{core_.config.self};  // learned_ covers the floors of these
+  std::set<NodeId> limits_from_{run_.config.self};  // learned_ covers the floors of these
   bool can_date_ = false;
   std::uint64_t dated_sum_ = 0;  // DotDates::sum() after the last give_dates()
   std::optional<Hlc> look_from_;

@@ -34,37 +34,37 @@ void Inventory::tick() {
   const auto& contacts = contacts_.all();
   const auto is_present = [&](NodeId node) {
     const auto it = contacts.find(node);
-    return it != contacts.end() && it->second.left == Contact::kPresent && core_.peers.healthy(node);
+    return it != contacts.end() && it->second.left == Contact::kPresent && ring_.peers.healthy(node);
   };
   std::erase_if(members_, [&](const auto& entry) { return !is_present(entry.first); });
   for (const auto& [node, contact] : contacts) {
-    const auto stamp = core_.peers.needs_stamp(node);
+    const auto stamp = ring_.peers.needs_stamp(node);
     if (!is_present(node) || !stamp) continue;
     auto& member = members_[node];
-    if (member.walk || core_.now.mono_ms < member.next_ms || !is_due(node, member)) continue;
+    if (member.walk || run_.now.mono_ms < member.next_ms || !is_due(node, member)) continue;
     if (!is_swept) {
       refs_.sweep_again(/*at_once=*/!member.stamp);  // a laptop may stay for only a moment
       continue;
     }
-    member.walk = Walk{.began_at = core_.age_ms() + 1, .stamp = *stamp};  // after all marks of that sweep
-    member.walk->question.for_ms = core_.config.reclaim_after_ms;
+    member.walk = Walk{.began_at = disk_.age_ms() + 1, .stamp = *stamp};  // after all marks of that sweep
+    member.walk->question.for_ms = run_.config.reclaim_after_ms;
     ask(node, *member.walk);
   }
 }
 
 bool Inventory::is_due(NodeId node, const Member& member) const {
   if (!member.stamp || contacts_.all().at(node).sent_until != 0 || refs_.kept().replaced.contains(node)) return true;
-  return refs_.kept().named.contains(node) && member.stamp != core_.peers.needs_stamp(node);
+  return refs_.kept().named.contains(node) && member.stamp != ring_.peers.needs_stamp(node);
 }
 
 void Inventory::ask(NodeId node, Walk& walk) {
-  walk.question.rows = refs_.unsettled() ? std::optional(sum_of_files(core_.store)) : std::nullopt;
-  core_.calls.ask(walk.asked, node, walk.question, {}, std::bind_front(&Inventory::answered, this));
+  walk.question.rows = refs_.unsettled() ? std::optional(sum_of_files(disk_.store)) : std::nullopt;
+  net_.calls.ask(walk.asked, node, walk.question, {}, std::bind_front(&Inventory::answered, this));
 }
 
 void Inventory::give_up(Member& member) const {
   member.walk.reset();
-  member.next_ms = core_.now.mono_ms + core_.config.reclaim_after_ms / kTriesPerTime;
+  member.next_ms = run_.now.mono_ms + run_.config.reclaim_after_ms / kTriesPerTime;
 }
 
 void Inventory::answered(const Response<ListNeedsReply>& got) {
@@ -97,7 +97,7 @@ Result<Inventory::OwnPage> Inventory::read_own(NodeId node, const Walk& walk, co
   const auto& last = reply.last;
   OwnPage out;
   for (Bytes after = walk.question.after;;) {
-    auto page = refs_of_files(core_.store, *files, after, kRefsPerPage);
+    auto page = refs_of_files(disk_.store, *files, after, kRefsPerPage);
     if (!page) return pass(std::move(page));
     // A key costs a hash, and most references of a large cluster need none.
     auto& refs = page->refs;
@@ -109,7 +109,7 @@ Result<Inventory::OwnPage> Inventory::read_own(NodeId node, const Walk& walk, co
         out.live_trees.insert({ref.row.volume, std::move(ref.tree)});
       } else if (ref.named_by == node || (ref.kept_for == node && ref.unused_since < walk.began_at)) {
         out.kept.push_back(std::move(ref));
-      } else if (ref.named_by == ref.kept_for && core_.placement.head().splits_rows()) {
+      } else if (ref.named_by == ref.kept_for && ring_.placement.head().splits_rows()) {
         std::ranges::copy(contacts_.keepers_of(ref), std::back_inserter(out.keepers[{ref.row.volume, ref.tree}]));
       }
     }
@@ -118,24 +118,24 @@ Result<Inventory::OwnPage> Inventory::read_own(NodeId node, const Walk& walk, co
 }
 
 void Inventory::take_needs(Walk& walk, const ListNeedsReply& reply, const OwnPage& own) {
-  if (core_.bug(PlantedBug::kSkipInventory)) return;
+  if (run_.bug(PlantedBug::kSkipInventory)) return;
   for (const auto& need : reply.needs) {
     const auto theirs = std::ranges::find(reply.contacts, need.member, &ContactClocks::node);
     const bool is_of_third = theirs != reply.contacts.end();
-    if (need.member == core_.config.self || (is_of_third && contacts_.knows_better(*theirs))) continue;
+    if (need.member == run_.config.self || (is_of_third && contacts_.knows_better(*theirs))) continue;
     if (own.live_trees.contains({need.volume, need.tree})) continue;
     ++walk.needs;
     const auto keepers = own.keepers.find({need.volume, need.tree});
     const bool is_kept = keepers != own.keepers.end() && contains(keepers->second, need.member) &&
-                         !core_.bug(PlantedBug::kNameNeedsTwice);
+                         !run_.bug(PlantedBug::kNameNeedsTwice);
     if (!is_of_third || !is_kept || !contacts_.stand_for(*theirs)) walk.named.insert(need);
   }
 }
 
 void Inventory::finish(NodeId node, Member& member) {
   auto walk = std::move(*member.walk);
-  member = {std::nullopt, walk.stamp, core_.now.mono_ms};
-  member.next_ms += std::min<std::int64_t>(kRestPerNeedMs * walk.needs, core_.config.reclaim_after_ms);
+  member = {std::nullopt, walk.stamp, run_.now.mono_ms};
+  member.next_ms += std::min<std::int64_t>(kRestPerNeedMs * walk.needs, run_.config.reclaim_after_ms);
   Batch batch;
   for (auto& ref : walk.kept) {
     const bool is_named = ref.named_by == node && walk.named.erase({ref.row.volume, ref.tree, ref.kept_for}) != 0;
@@ -143,7 +143,7 @@ void Inventory::finish(NodeId node, Member& member) {
   }
   for (const auto& need : walk.named) {
     batch.put_refs.push_back(
-        {need.tree, {need.volume, {}, {}}, Bytes(kMemberHolder), core_.age_ms(), 0, node, need.member});
+        {need.tree, {need.volume, {}, {}}, Bytes(kMemberHolder), disk_.age_ms(), 0, node, need.member});
   }
   refs_.listed(node, /*has_changed=*/!batch.empty());
   contacts_.listed(node, walk.began_at, walk.clock, walk.contacts, std::move(batch));
@@ -155,37 +155,37 @@ void Inventory::finish(NodeId node, Member& member) {
 std::vector<NodeId> Inventory::needers_of(const TreeRef& ref) const {
   if (is_of_past(ref)) return {};  // no host keeps blocks for the history of one that is away
   if (ref.named_by != ref.kept_for) return {};
-  if (refs_.may_be_open(ref)) return {core_.config.self};
+  if (refs_.may_be_open(ref)) return {run_.config.self};
   return contacts_.keepers_of(ref);
 }
 
 void Inventory::list_needs(const Message& message, const ListNeeds& question) {
   const auto answer = [&](Body body) {
-    core_.send(core_.new_id(), message.from, message.id, core_.patience_ms(message.from), std::move(body));
+    net_.send(run_.new_id(), message.from, message.id, ring_.patience_ms(message.from), std::move(body));
   };
-  if (question.for_ms != core_.config.reclaim_after_ms) {
+  if (question.for_ms != run_.config.reclaim_after_ms) {
     return answer(Refusal{Error{Errc::kRefused, "references are kept for another time here"}});
   }
   if (refs_.may_have_slept_in_a_write()) return answer(Refusal{Error{Errc::kBusy, "this host has just woken"}});
   const bool has_same_rows =
-      question.rows && (question.rows == sum_of_files(core_.store) || core_.bug(PlantedBug::kShortenInventory));
+      question.rows && (question.rows == sum_of_files(disk_.store) || run_.bug(PlantedBug::kShortenInventory));
   const auto files = has_same_rows ? refs_.unsettled().value_or(ChangedFiles()) : ChangedFiles();
-  const auto page = refs_of_files(core_.store, files, question.after, kRefsPerPage);
+  const auto page = refs_of_files(disk_.store, files, question.after, kRefsPerPage);
   if (!page) return answer(Refusal{page.error()});
   ListNeedsReply reply{.contacts = contacts_.clocks(), .is_short = !files.is_all()};
   std::size_t listed = 0;
-  const auto& layout = core_.placement.head();
+  const auto& layout = ring_.placement.head();
   const bool tells_of_others = !layout.splits_rows() || !layout.roams(message.from);
   for (const auto& ref : page->refs) {
     if (reply.needs.size() >= kMostNeeds / 2) break;
     ++listed;
     if (is_live(ref)) {
       add_to(reply.live, tree_ref_key(ref));
-      if (question.with_live || reply.is_short) reply.needs.push_back({ref.row.volume, ref.tree, core_.config.self});
+      if (question.with_live || reply.is_short) reply.needs.push_back({ref.row.volume, ref.tree, run_.config.self});
       continue;
     }
     for (const auto member : needers_of(ref)) {
-      if (member == core_.config.self || (tells_of_others && member != message.from))
+      if (member == run_.config.self || (tells_of_others && member != message.from))
         reply.needs.push_back({ref.row.volume, ref.tree, member});
     }
   }

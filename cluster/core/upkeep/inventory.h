@@ -24,15 +24,15 @@
 #include <set>
 #include <vector>
 
-#include "cluster/core/core.h"
+#include "cluster/core/network/network.h"
 #include "cluster/core/upkeep/contacts.h"
 #include "cluster/core/upkeep/tree_refs.h"
 
 namespace kinfs::cluster {
 
-class Inventory {
+class Inventory : Uses<Run, const Ring, const OwnDisk, Network> {
  public:
-  Inventory(Core& core, Contacts& contacts, TreeRefs& refs) : core_(core), contacts_(contacts), refs_(refs) {}
+  Inventory(Uses shared, Contacts& contacts, TreeRefs& refs) : Uses(shared), contacts_(contacts), refs_(refs) {}
   /// Call it after TreeRefs::tick.
   void tick();
   /// Answers the question of another node.
@@ -73,7 +73,6 @@ class Inventory {
   void give_up(Member& member) const;
   std::vector<NodeId> needers_of(const TreeRef& ref) const;
 
-  Core& core_;
   Contacts& contacts_;
   TreeRefs& refs_;
   std::map<NodeId, Member> members_;  // that are present

@@ -19,8 +19,8 @@ std::optional<std::uint32_t> size_of_block(const Reader& store, std::uint16_t pa
 
 /// While the members change, this host may be about to own blocks.
 bool OfflineEviction::is_offline() const {
-  const auto is_up = [this](NodeId node) { return !core_.placement.head().roams(node) && core_.peers.healthy(node); };
-  return core_.roams() && !core_.placement.history().changing() && std::ranges::none_of(core_.placement.hosts(), is_up);
+  const auto is_up = [this](NodeId node) { return !ring_.placement.head().roams(node) && ring_.peers.healthy(node); };
+  return ring_.roams() && !ring_.placement.history().changing() && std::ranges::none_of(ring_.placement.hosts(), is_up);
 }
 
 void OfflineEviction::ask(std::optional<std::uint64_t> bytes) {
@@ -32,10 +32,10 @@ void OfflineEviction::ask(std::optional<std::uint64_t> bytes) {
 
 void OfflineEviction::tick() {
   if (syncs_ || !is_busy() || !is_offline() || !room_.knows_files()) return;
-  core_.tick_soon();
+  run_.tick_soon();
   if (spans_.empty()) {
     if (!survey_) survey_.emplace();
-    if (!survey_->survey_some(core_)) return;
+    if (!survey_->survey_some(run_, disk_)) return;
     spans_ = room_.order_of(*survey_);
     survey_.reset();
     using enum EvictedSpan::Part;
@@ -54,7 +54,7 @@ void OfflineEviction::tick() {
 }
 
 std::set<BlockTree> OfflineEviction::sent_trees(const BlockKey& block) const {
-  const auto& store = core_.store;
+  const auto& store = disk_.store;
   std::set<BlockTree> out;
   if (room_.is_pinned(block.file_id)) return out;
   for (const auto& ref : refs_of_file(store, block).value_or(std::vector<TreeRef>())) {
@@ -67,7 +67,7 @@ std::set<BlockTree> OfflineEviction::sent_trees(const BlockKey& block) const {
 }
 
 void OfflineEviction::evict(const BlockKey& span, std::uint16_t partition) {
-  const auto& store = core_.store;
+  const auto& store = disk_.store;
   Batch batch;
   std::int64_t bytes = 0;
   for (const auto& hash : blocks_of_trees(store, sent_trees(span), span).value_or(std::set<Digest256>())) {
@@ -80,9 +80,9 @@ void OfflineEviction::evict(const BlockKey& span, std::uint16_t partition) {
   }
   if (batch.empty()) return;
   wanted_bytes_ -= bytes;
-  core_.save(core_.new_id(), std::move(batch));
+  effects_.save(run_.new_id(), std::move(batch));
   syncs_ = true;
-  core_.after_sync(core_.new_id(), [this] { syncs_ = false; });
+  effects_.after_sync(run_.new_id(), [this] { syncs_ = false; });
 }
 
 }  // namespace kinfs::cluster

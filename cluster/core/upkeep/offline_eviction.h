@@ -14,10 +14,10 @@
 
 namespace kinfs::cluster {
 
-class OfflineEviction {
+class OfflineEviction : Uses<Run, const Ring, const OwnDisk, Effects> {
  public:
   /// All of these must outlive it.
-  OfflineEviction(Core& core, const Room& room, const TreeRefs& refs) : core_(core), room_(room), refs_(refs) {}
+  OfflineEviction(Uses shared, const Room& room, const TreeRefs& refs) : Uses(shared), room_(room), refs_(refs) {}
   /// Asks for so many more bytes. nullopt ends all requests. They also end when no file is left that may go.
   void ask(std::optional<std::uint64_t> bytes);
   /// Whether a request has not ended.
@@ -31,7 +31,6 @@ class OfflineEviction {
   std::set<BlockTree> sent_trees(const BlockKey& block) const;
   void evict(const BlockKey& span, std::uint16_t partition);
 
-  Core& core_;
   const Room& room_;
   const TreeRefs& refs_;
   std::int64_t wanted_bytes_ = 0;  // below 0 if more has gone than was asked for

@@ -15,11 +15,11 @@ constexpr std::size_t kPlacesAtOnce = 16;  // where they hold little
 
 /// Each start begins elsewhere in the interval: hosts that start together must not all read at the same time.
 void PartitionSums::start() {
-  const std::int64_t interval_ms = core_.config.scrub_interval_ms;
-  const bool may_have_lost = core_.config.last_run.empty() && !has_resumed_;
-  const auto some_ms = core_.random() % static_cast<std::uint64_t>(interval_ms + 1);
+  const std::int64_t interval_ms = run_.config.scrub_interval_ms;
+  const bool may_have_lost = run_.config.last_run.empty() && !has_resumed_;
+  const auto some_ms = run_.random() % static_cast<std::uint64_t>(interval_ms + 1);
   next_pass_ms_ =
-      core_.now.mono_ms + (may_have_lost ? std::min(kFirstLookMs, interval_ms) : static_cast<std::int64_t>(some_ms));
+      run_.now.mono_ms + (may_have_lost ? std::min(kFirstLookMs, interval_ms) : static_cast<std::int64_t>(some_ms));
 }
 
 void PartitionSums::resume(const UpkeepState& state) {
@@ -32,22 +32,22 @@ void PartitionSums::resume(const UpkeepState& state) {
 void PartitionSums::add_to(UpkeepState& state) {
   for (auto& [place, known] : known_) {
     const auto [kind, shard] = place;
-    if (kind != ItemKind::kRow || !known.clocks || core_.store.sum(kind, shard).items == 0) continue;
+    if (kind != ItemKind::kRow || !known.clocks || disk_.store.sum(kind, shard).items == 0) continue;
     take_saved(shard, known);
     state.graves.push_back({shard, known.clocks->grave.value});
   }
 }
 
 PartitionSum PartitionSums::of(ItemKind kind, std::uint16_t partition) const {
-  const auto sum = core_.store.sum(kind, partition);
+  const auto sum = disk_.store.sum(kind, partition);
   PartitionSum out{kind, partition, sum.items, sum.digest};
-  if (core_.bug(PlantedBug::kStaleSums)) return first_.try_emplace({kind, partition}, out).first->second;
+  if (run_.bug(PlantedBug::kStaleSums)) return first_.try_emplace({kind, partition}, out).first->second;
   return out;
 }
 
 /// Adds the clocks of new rows to the look under way too, which may be past these rows.
 void PartitionSums::take_saved(std::uint16_t partition, Known& known) {
-  const auto saved = core_.take_saved_clocks(partition);
+  const auto saved = disk_.changes.take_saved_clocks(partition);
   if (known.clocks) known.clocks->add(saved);
   if (known.look) known.look->clocks.add(saved);
 }
@@ -60,19 +60,20 @@ const RowClocks* PartitionSums::clocks(std::uint16_t partition) {
 
 bool PartitionSums::are_exact(std::uint16_t partition) const {
   const auto it = known_.find({ItemKind::kRow, partition});
-  return it != known_.end() && it->second.clocks && it->second.changes == core_.changes(ItemKind::kRow, partition);
+  return it != known_.end() && it->second.clocks &&
+         it->second.changes == disk_.changes.count(ItemKind::kRow, partition);
 }
 
 Result<bool> PartitionSums::look(ItemKind kind, std::uint16_t partition) {
-  if (!core_.is_carried_out()) return false;  // the store does not have all yet that Core::changes() counts
+  if (!effects_.is_carried_out()) return false;  // the store does not have all yet that ChangeLog::count() counts
   auto& known = known_[{kind, partition}];
   if (kind == ItemKind::kRow) take_saved(partition, known);
   auto& look = known.look;
   if (!look) {
     look.emplace();
-    look->changes = core_.changes(kind, partition);
+    look->changes = disk_.changes.count(kind, partition);
   }
-  auto page = core_.store.items(kind, partition, look->after, kPageItems);
+  auto page = disk_.store.items(kind, partition, look->after, kPageItems);
   if (!page) {
     look.reset();
     return pass(std::move(page));
@@ -91,7 +92,7 @@ Result<bool> PartitionSums::look(ItemKind kind, std::uint16_t partition) {
   const Look done = *std::exchange(look, std::nullopt);
   known.clocks = done.clocks;
   known.changes = done.changes;
-  if (done.changes != core_.changes(kind, partition)) return true;
+  if (done.changes != disk_.changes.count(kind, partition)) return true;
   const auto whole = partition_of(partition);
   if (kind == ItemKind::kBlock) compare({kind, whole}, done.leaves[0]);
   if (kind == ItemKind::kRow && !is_key_shard(partition)) compare({kind, file_shard(whole)}, done.leaves[0]);
@@ -100,7 +101,7 @@ Result<bool> PartitionSums::look(ItemKind kind, std::uint16_t partition) {
 }
 
 void PartitionSums::compare(const Place& place, const LeafSums& seen) {
-  const auto kept = core_.store.leaf_sums(place.first, place.second);
+  const auto kept = disk_.store.leaf_sums(place.first, place.second);
   if (seen == kept) return;
   Batch batch;
   for (std::size_t i = 0; i < kLeaves; ++i) {
@@ -108,19 +109,19 @@ void PartitionSums::compare(const Place& place, const LeafSums& seen) {
     batch.sum_corrections.emplace_back(LeafId{place.first, place.second, static_cast<std::uint8_t>(i)},
                                        seen[i] - kept[i]);
   }
-  core_.count(&Counters::sums_corrected);
-  core_.save(core_.new_id(), std::move(batch));
+  run_.count(&Counters::sums_corrected);
+  effects_.save(run_.new_id(), std::move(batch));
 }
 
 void PartitionSums::tick() {
-  const auto now_ms = core_.now.mono_ms;
-  if (!doubted_.empty()) core_.rest.tick_by(next_ms_);
+  const auto now_ms = run_.now.mono_ms;
+  if (!doubted_.empty()) run_.rest.tick_by(next_ms_);
   if (now_ms < next_ms_) return;
   if (!doubted_.empty()) {
     const auto place = *doubted_.begin();
     if (look(place.first, place.second).value_or(true)) doubted_.erase(place);
     next_ms_ = now_ms + kPagePauseMs;
-  } else if (core_.config.scrub_interval_ms != 0 && now_ms >= next_pass_ms_) {
+  } else if (run_.config.scrub_interval_ms != 0 && now_ms >= next_pass_ms_) {
     look_at_next();
     next_ms_ = now_ms + kPagePauseMs;
   }
@@ -128,18 +129,18 @@ void PartitionSums::tick() {
 
 /// Ignores errors: scrub deals with places that cannot be read.
 void PartitionSums::look_at_next() {
-  const Places all(core_.placement);
+  const Places all(ring_.placement);
   std::uint64_t items = 0;
   for (std::size_t places = 0; places < kPlacesAtOnce && items < kPageItems; ++places, ++next_) {
     if (next_ >= all.size()) {
-      const std::int64_t interval_ms = core_.config.scrub_interval_ms;
-      next_pass_ms_ = core_.now.mono_ms + interval_ms * 3 / 4 +
-                      static_cast<std::int64_t>(core_.random() % static_cast<std::uint64_t>(interval_ms / 2 + 1));
+      const std::int64_t interval_ms = run_.config.scrub_interval_ms;
+      next_pass_ms_ = run_.now.mono_ms + interval_ms * 3 / 4 +
+                      static_cast<std::int64_t>(run_.random() % static_cast<std::uint64_t>(interval_ms / 2 + 1));
       next_ = 0;
       return;
     }
     const auto [kind, partition] = all[next_];
-    items += core_.store.sum(kind, partition).items;
+    items += disk_.store.sum(kind, partition).items;
     if (!look(kind, partition).value_or(true)) return;
   }
 }

@@ -14,7 +14,7 @@
 #include <set>
 #include <utility>
 
-#include "cluster/core/core.h"
+#include "cluster/core/effects/effects.h"
 
 namespace kinfs::cluster {
 
@@ -40,9 +40,9 @@ class Places {
   std::span<const Shard> shards_;
 };
 
-class PartitionSums {
+class PartitionSums : Uses<Run, const Ring, OwnDisk, Effects> {
  public:
-  explicit PartitionSums(Core& core) : core_(core) {}
+  explicit PartitionSums(Uses shared) : Uses(shared) {}
   void start();
   /// See Node::resume() and Node::upkeep_state().
   void resume(const UpkeepState& state);
@@ -66,18 +66,17 @@ class PartitionSums {
     Bytes after;
     std::array<LeafSums, 2> leaves{};  // of files or blocks, and of keys
     RowClocks clocks;
-    std::uint64_t changes = 0;  // Core::changes() when it began
+    std::uint64_t changes = 0;  // ChangeLog::count() when it began
   };
   struct Known {
     std::optional<RowClocks> clocks;
-    std::optional<std::uint64_t> changes;  // Core::changes() when the look of this run began that found `clocks`
+    std::optional<std::uint64_t> changes;  // ChangeLog::count() when the look of this run began that found `clocks`
     std::optional<Look> look;
   };
   void take_saved(std::uint16_t partition, Known& known);
   void compare(const Place& place, const LeafSums& seen);
   void look_at_next();
 
-  Core& core_;
   std::map<Place, Known> known_;
   std::set<Place> doubted_;
   bool has_resumed_ = false;

@@ -33,20 +33,20 @@
 #include <set>
 #include <vector>
 
-#include "cluster/core/core.h"
+#include "cluster/core/network/network.h"
 #include "cluster/core/upkeep/horizon.h"
 #include "cluster/core/upkeep/partition_sums.h"
 
 namespace kinfs::cluster {
 
 /// Whether the row is still as `item` names it, is removed, and `floor` applies to all versions that it has seen.
-bool may_reap(Core& core, const Item& item, Hlc floor);
+bool may_reap(const Run& run, OwnDisk& disk, const Item& item, Hlc floor);
 /// Returns the keys of the rows of `reap` that are still as it names them, and are removed up to its floor.
-std::vector<RowKey> rows_to_reap(Core& core, const Reap& reap);
+std::vector<RowKey> rows_to_reap(const Run& run, OwnDisk& disk, const Reap& reap);
 
-class Reaper {
+class Reaper : Uses<Run, const Ring, OwnDisk, Effects, Network> {
  public:
-  Reaper(Core& core, PartitionSums& sums, Horizon& horizon) : core_(core), sums_(sums), horizon_(horizon) {}
+  Reaper(Uses shared, PartitionSums& sums, Horizon& horizon) : Uses(shared), sums_(sums), horizon_(horizon) {}
   void tick();
   /// A member has lost rows. All keepers must agree anew.
   void note_loss() { has_loss_ = true; }
@@ -100,7 +100,6 @@ class Reaper {
   void tell(NodeId keeper, Reap reap);
   void apply(const Reap& reap);
 
-  Core& core_;
   PartitionSums& sums_;
   Horizon& horizon_;
   std::optional<Pass> pass_;

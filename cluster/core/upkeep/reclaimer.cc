@@ -26,35 +26,35 @@ constexpr std::int64_t kFirstPassIn = 16;    // that part of the time after a st
 
 std::vector<NodeId> Reclaimer::away() const {
   std::vector<NodeId> out;
-  for (const auto node : core_.placement.hosts()) {
-    if (!core_.peers.healthy(node)) out.push_back(node);
+  for (const auto node : ring_.placement.hosts()) {
+    if (!ring_.peers.healthy(node)) out.push_back(node);
   }
   return out;
 }
 
 /// A disk that has lost rows may have lost references for members that are away.
-bool Reclaimer::bears_absence() const { return contacts_.are_kept() && !core_.dots.lacks_any(); }
+bool Reclaimer::bears_absence() const { return contacts_.are_kept() && !disk_.dots.lacks_any(); }
 
 bool Reclaimer::may_go_on() const {
-  const auto& history = core_.placement.history();
-  if (!history.is_member(core_.config.self) || refs_.has_just_woken()) return false;
+  const auto& history = ring_.placement.history();
+  if (!history.is_member(run_.config.self) || refs_.has_just_woken()) return false;
   // A change of members lasts for as long as a near host is away. A host that joins has not all rows yet.
-  if (bears_absence()) return core_.placement.reading().keeps(core_.config.self, ItemKind::kRow, file_shard(0));
-  return !history.changing() && away().empty() && core_.now.mono_ms >= settled_ms_;
+  if (bears_absence()) return ring_.placement.reading().keeps(run_.config.self, ItemKind::kRow, file_shard(0));
+  return !history.changing() && away().empty() && run_.now.mono_ms >= settled_ms_;
 }
 
 /// Among the owners in reach.
 bool Reclaimer::is_first_owner(std::uint16_t partition) const {
-  const auto owners = core_.placement.reading().owners(partition);
-  const auto first = std::ranges::find_if(owners, [this](NodeId node) { return core_.peers.healthy(node); });
-  return first != owners.end() && *first == core_.config.self;
+  const auto owners = ring_.placement.reading().owners(partition);
+  const auto first = std::ranges::find_if(owners, [this](NodeId node) { return ring_.peers.healthy(node); });
+  return first != owners.end() && *first == run_.config.self;
 }
 
 bool Reclaimer::looks_at(std::uint16_t partition) const {
-  if (core_.store.sum(ItemKind::kBlock, partition).items == 0) return false;
+  if (disk_.store.sum(ItemKind::kBlock, partition).items == 0) return false;
   if (is_first_owner(partition) || shedding_.sheds(partition)) return true;
-  if (core_.is_full(core_.placement.reading().owners(partition).front())) return true;  // it may lack these blocks
-  if (core_.is_short_of_room()) return !core_.bug(PlantedBug::kKeepWhenShort);
+  if (ring_.is_full(ring_.placement.reading().owners(partition).front())) return true;  // it may lack these blocks
+  if (ring_.is_short_of_room()) return !run_.bug(PlantedBug::kKeepWhenShort);
   return contacts_.are_kept();  // also a stand-in, which keeps blocks for as long as their owner is away
 }
 
@@ -62,17 +62,17 @@ SpaceView Reclaimer::view() const {
   SpaceView out;
   for (const auto& [file_id, members] : kept_) {
     for (const auto& [node, bytes] : members) {
-      if (core_.placement.hosts().contains(node) && !core_.peers.healthy(node)) out.kept_bytes[node] += bytes;
+      if (ring_.placement.hosts().contains(node) && !ring_.peers.healthy(node)) out.kept_bytes[node] += bytes;
     }
   }
-  if (!bears_absence() && core_.config.reclaim_after_ms != 0) out.waits_for = away();
+  if (!bears_absence() && run_.config.reclaim_after_ms != 0) out.waits_for = away();
   return out;
 }
 
 /// 0 is not known, and what a start that was not clean has forgotten of the age counts as no time.
 bool Reclaimer::is_old(std::uint64_t put_at) const {
-  if (core_.bug(PlantedBug::kReclaimYoung)) return put_at != 0;
-  return put_at != 0 && put_at + core_.config.reclaim_after_ms <= core_.age_ms();
+  if (run_.bug(PlantedBug::kReclaimYoung)) return put_at != 0;
+  return put_at != 0 && put_at + run_.config.reclaim_after_ms <= disk_.age_ms();
 }
 
 void Reclaimer::resume(const UpkeepState& state) {
@@ -85,33 +85,33 @@ void Reclaimer::add_to(UpkeepState& state) const {
   if (files_) files.add(*files_);
   for (const auto& file_id : unsettled_) files.add(file_id);
   for (const auto& [file_id, members] : kept_) files.add(file_id);  // to count them again
-  if (core_.bug(PlantedBug::kCheckpointNoWork)) (void)files.take();
+  if (run_.bug(PlantedBug::kCheckpointNoWork)) (void)files.take();
   state.to_reclaim = files.to_save();
   state.owners = layouts_;
 }
 
 void Reclaimer::tick() {
-  const std::int64_t after_ms = core_.config.reclaim_after_ms;
+  const std::int64_t after_ms = run_.config.reclaim_after_ms;
   if (after_ms == 0) return;
-  const bool is_changing = core_.placement.history().changing();
-  if (is_changing || !away().empty()) settled_ms_ = core_.now.mono_ms + refs_.settle_ms();
+  const bool is_changing = ring_.placement.history().changing();
+  if (is_changing || !away().empty()) settled_ms_ = run_.now.mono_ms + refs_.settle_ms();
   // Then this host may become the one that looks at a block, without any change to the file.
-  const UpkeepState::Owners layouts{core_.placement.head().id(), core_.placement.reading().id(), is_changing};
+  const UpkeepState::Owners layouts{ring_.placement.head().id(), ring_.placement.reading().id(), is_changing};
   if (std::exchange(layouts_, layouts) != layouts || !contacts_.are_kept()) changed_files_.add_all();
-  if (book_ != core_.dots.contacts()) {
-    book_ = core_.dots.contacts();
+  if (book_ != disk_.dots.contacts()) {
+    book_ = disk_.dots.contacts();
     unsettled_ms_ = unsettled_pause_ms_ = 0;
   }
-  if (next_ms_ == 0) next_ms_ = core_.now.mono_ms + after_ms / kFirstPassIn;
+  if (next_ms_ == 0) next_ms_ = run_.now.mono_ms + after_ms / kFirstPassIn;
   if (work_ && !may_go_on()) give_up();
   go_on();
-  if (files_ && may_go_on()) core_.tick_soon();
+  if (files_ && may_go_on()) run_.tick_soon();
 }
 
 void Reclaimer::hurry() {
   constexpr std::int64_t kHurryMs = 30'000;
-  hurries_until_ms_ = core_.now.mono_ms + kHurryMs;
-  next_ms_ = unsettled_ms_ = core_.now.mono_ms;
+  hurries_until_ms_ = run_.now.mono_ms + kHurryMs;
+  next_ms_ = unsettled_ms_ = run_.now.mono_ms;
 }
 
 void Reclaimer::go_on() {
@@ -144,7 +144,7 @@ void Reclaimer::go_on() {
 /// False: there is nothing to do now.
 bool Reclaimer::next_work() {
   while (queue_.size() <= (may_grow_ ? 1 : 0)) {
-    if (core_.now.mono_ms < next_ms_ || steps_ == 0) return false;
+    if (run_.now.mono_ms < next_ms_ || steps_ == 0) return false;
     if (!files_ && !begin_pass()) return false;
     if (partition_ == kPartitions) {
       end_pass();
@@ -154,7 +154,7 @@ bool Reclaimer::next_work() {
     const bool looks = looks_at(partition);
     if (looks) --steps_;
     const auto limit = files_->is_all() || is_in_changed_file_ ? kPageItems : kItemsOfGlance;
-    const auto page = looks ? core_.store.items(ItemKind::kBlock, partition, after_, limit) : ItemPage{};
+    const auto page = looks ? disk_.store.items(ItemKind::kBlock, partition, after_, limit) : ItemPage{};
     is_in_changed_file_ = false;
     may_grow_ = false;
     if (page) take(page->items);
@@ -187,15 +187,15 @@ void Reclaimer::go_on_after(const Bytes& last) {
 
 /// False: there is nothing to look at now.
 bool Reclaimer::begin_pass() {
-  if (!core_.is_carried_out()) return false;  // the store must show each change that the pass takes over
-  if (changed_files_.empty() && (unsettled_.empty() || core_.now.mono_ms < unsettled_ms_)) return false;
-  const std::int64_t after_ms = core_.config.reclaim_after_ms;
+  if (!effects_.is_carried_out()) return false;  // the store must show each change that the pass takes over
+  if (changed_files_.empty() && (unsettled_.empty() || run_.now.mono_ms < unsettled_ms_)) return false;
+  const std::int64_t after_ms = run_.config.reclaim_after_ms;
   const auto doubled_ms = std::clamp(2 * unsettled_pause_ms_, after_ms / kPassesPerTime, kMostPauseTimes * after_ms);
   unsettled_pause_ms_ = changed_files_.empty() ? doubled_ms : 0;
-  unsettled_ms_ = core_.now.mono_ms + unsettled_pause_ms_;
+  unsettled_ms_ = run_.now.mono_ms + unsettled_pause_ms_;
   for (const auto& file_id : std::exchange(unsettled_, {})) changed_files_.add(file_id);
   files_ = changed_files_.take();
-  began_ms_ = core_.now.mono_ms;
+  began_ms_ = run_.now.mono_ms;
   return true;
 }
 
@@ -205,10 +205,10 @@ void Reclaimer::end_pass() {
   files_.reset();
   upper_nodes_ = {};
   partition_ = 0;
-  const std::int64_t after_ms = core_.config.reclaim_after_ms;
-  const auto rest_ms = std::min((core_.now.mono_ms - began_ms_) * kRestPerPass, after_ms);
-  next_ms_ = core_.now.mono_ms + std::max({std::int64_t{1}, after_ms / kPassesPerTime, rest_ms});
-  if (core_.now.mono_ms < hurries_until_ms_) next_ms_ = unsettled_ms_ = core_.now.mono_ms + kHurriedPauseMs;
+  const std::int64_t after_ms = run_.config.reclaim_after_ms;
+  const auto rest_ms = std::min((run_.now.mono_ms - began_ms_) * kRestPerPass, after_ms);
+  next_ms_ = run_.now.mono_ms + std::max({std::int64_t{1}, after_ms / kPassesPerTime, rest_ms});
+  if (run_.now.mono_ms < hurries_until_ms_) next_ms_ = unsettled_ms_ = run_.now.mono_ms + kHurriedPauseMs;
 }
 
 bool Reclaimer::fits_last_work(const BlockKey& key) const {
@@ -232,14 +232,14 @@ void Reclaimer::take(const std::vector<Item>& items) {
 
 void Reclaimer::begin(Work work) {
   work_ = std::move(work);
-  work_->began_ms = core_.now.mono_ms;
+  work_->began_ms = run_.now.mono_ms;
   work_->sheds = shedding_.sheds(partition_of(work_->of.volume, block_partition_key(work_->of.key({}))));
   // This host's own references are enough for most files that exist. Those for members that are away come last: only
   // the blocks that nothing else needs count as kept for them.
   std::map<BlockTree, std::set<NodeId>> kept;
   for (Bytes after;;) {
     const auto page =
-        core_.store.tree_refs(tree_ref_prefix(work_->of.volume, work_->of.file_id), after, kRefsPerAnswer);
+        disk_.store.tree_refs(tree_ref_prefix(work_->of.volume, work_->of.file_id), after, kRefsPerAnswer);
     if (!page) return give_up();
     for (const auto& ref : page->refs) {
       if (ref.unused_since == 0) {
@@ -250,7 +250,7 @@ void Reclaimer::begin(Work work) {
       }
       auto& members = kept[ref.tree];
       for (const auto node : contacts_.keepers_of(ref)) {
-        if (!core_.peers.healthy(node)) members.insert(node);
+        if (!ring_.peers.healthy(node)) members.insert(node);
       }
     }
     if (page->complete) break;
@@ -290,26 +290,26 @@ void Reclaimer::ask_all() {
   const auto partition = partition_of(work_->of.volume, block_partition_key(work_->of.key({})));
   work_->asked.emplace();
   for (const auto& hash : unmet_blocks().hashes) {
-    const auto senders = contacts_.senders_of(core_.put_at(work_->of.key(hash)));
+    const auto senders = contacts_.senders_of(disk_.put_at(work_->of.key(hash)));
     if (!senders.empty()) meet(hash, senders);
   }
-  for (const auto node : core_.placement.hosts()) {
-    if (node == core_.config.self || !core_.peers.healthy(node) || work_->unmet.empty()) continue;
+  for (const auto node : ring_.placement.hosts()) {
+    if (node == run_.config.self || !ring_.peers.healthy(node) || work_->unmet.empty()) continue;
     work_->asked->push_back(node);
-    if (core_.placement.owns(node, partition) || !core_.bug(PlantedBug::kReclaimAsksOwners))
+    if (ring_.placement.owns(node, partition) || !run_.bug(PlantedBug::kReclaimAsksOwners))
       ask_for_trees(node, {}, Digest256{});
   }
 }
 
 void Reclaimer::ask_for_trees(NodeId node, Bytes after, const std::optional<Digest256>& from) {
-  ListTrees list{work_->of.volume, work_->of.file_id, std::move(after), core_.config.reclaim_after_ms};
+  ListTrees list{work_->of.volume, work_->of.file_id, std::move(after), run_.config.reclaim_after_ms};
   std::optional<Digest256> next;
   if (from) list.blocks = unmet_blocks(*from, kMaxBlocksOfSet + 1);
   if (list.blocks.hashes.size() > kMaxBlocksOfSet) {
     next = list.blocks.hashes.back();
     list.blocks.hashes.pop_back();
   }
-  core_.calls.ask(work_->lists, node, std::move(list), {}, std::bind_front(&Reclaimer::listed, this, next));
+  net_.calls.ask(work_->lists, node, std::move(list), {}, std::bind_front(&Reclaimer::listed, this, next));
 }
 
 void Reclaimer::listed(const std::optional<Digest256>& from, const Response<ListTreesReply>& got) {
@@ -334,10 +334,10 @@ void Reclaimer::follow_path() {
   --steps_;
   if (const auto* node = upper_nodes_.use(Bytes(bytes_view(path.hash)))) return follow(*node);
   const BlockKey key{work_->of.volume, work_->of.file_id, span, path.hash};
-  if (const auto node = core_.store.get_block(key)) return follow(*node);
+  if (const auto node = disk_.store.get_block(key)) return follow(*node);
   work_->left.clear();
-  for (const auto owner : core_.placement.owners(partition_of(key.volume, block_partition_key(key)))) {
-    if (owner != core_.config.self && core_.peers.healthy(owner)) work_->left.push_back(owner);
+  for (const auto owner : ring_.placement.owners(partition_of(key.volume, block_partition_key(key)))) {
+    if (owner != run_.config.self && ring_.peers.healthy(owner)) work_->left.push_back(owner);
   }
   fetch_next();
 }
@@ -367,7 +367,7 @@ void Reclaimer::fetch_next() {
   work_->left.pop_back();
   const auto& path = work_->paths.front();
   const BlockKey key{work_->of.volume, work_->of.file_id, span_of(path.level, path.index), path.hash};
-  core_.block_sender.fetch(work_->fetch, node, {key}, {}, [this](const BlockSender::Fetched& got) {
+  net_.block_sender.fetch(work_->fetch, node, {key}, {}, [this](const BlockSender::Fetched& got) {
     if (!got || !got->bytes) return fetch_next();
     follow(got->bytes);
     go_on();
@@ -384,7 +384,7 @@ void Reclaimer::shed() {
 /// Erases one set of the unmet blocks.
 void Reclaimer::finish() {
   // A block that was put again since the references were read must still be young when its turn comes.
-  const bool is_late = core_.now.mono_ms - work_->began_ms > core_.config.reclaim_after_ms / 2;
+  const bool is_late = run_.now.mono_ms - work_->began_ms > run_.config.reclaim_after_ms / 2;
   if (std::exchange(work_->has_erased, true) && is_late) return give_up();
   const auto set = unmet_blocks({}, kMaxBlocksOfSet);
   const auto asked = *work_->asked;
@@ -392,10 +392,10 @@ void Reclaimer::finish() {
   if (work_->unmet.empty()) give_up();  // the next pass looks at the blocks that are left
   steps_ -= std::min(steps_, 1 + set.hashes.size() / kBlocksPerStep);
   const auto partition = partition_of(set.volume, block_partition_key(set.key({})));
-  for (const auto keeper : core_.placement.keepers(ItemKind::kBlock, partition)) {
+  for (const auto keeper : ring_.placement.keepers(ItemKind::kBlock, partition)) {
     if (!contains(asked, keeper) || !is_first_owner(partition)) continue;
-    const auto id = core_.new_id();
-    core_.send(id, keeper, id, core_.config.request_timeout_ms, Reclaim{set});
+    const auto id = run_.new_id();
+    net_.send(id, keeper, id, run_.config.request_timeout_ms, Reclaim{set});
   }
   erase(set);
 }
@@ -404,32 +404,32 @@ void Reclaimer::erase(const BlockSet& set) {
   Batch batch;
   for (const auto& hash : set.hashes) {
     auto key = set.key(hash);
-    const auto put_at = core_.put_at(key);
+    const auto put_at = disk_.put_at(key);
     if (is_old(put_at) && contacts_.senders_of(put_at).empty()) batch.erase_blocks.push_back(std::move(key));
   }
   if (batch.empty()) return;
-  core_.count(&Counters::blocks_reclaimed, batch.erase_blocks.size());
-  core_.save(core_.new_id(), std::move(batch));
+  run_.count(&Counters::blocks_reclaimed, batch.erase_blocks.size());
+  effects_.save(run_.new_id(), std::move(batch));
   // Until then their room is not free, and a process that dies would forget that it is to be.
   syncs_ = true;
-  core_.after_sync(core_.new_id(), [this] { syncs_ = false; });
+  effects_.after_sync(run_.new_id(), [this] { syncs_ = false; });
 }
 
 // --- Asked by another owner ---
 
 void Reclaimer::list_trees(const Message& message, const ListTrees& of) {
-  const auto& history = core_.placement.history();
-  const auto origin = core_.new_id();
+  const auto& history = ring_.placement.history();
+  const auto origin = run_.new_id();
   const auto answer = [&](Body body) {
-    core_.send(origin, message.from, message.id, core_.patience_ms(message.from), std::move(body));
+    net_.send(origin, message.from, message.id, ring_.patience_ms(message.from), std::move(body));
   };
   if ((history.changing() && !contacts_.are_kept()) || history.head().id != message.layout) {
     return answer(Refusal{Error{Errc::kRefused, "the members are changing"}});
   }
-  if (of.for_ms != core_.config.reclaim_after_ms) {
+  if (of.for_ms != run_.config.reclaim_after_ms) {
     return answer(Refusal{Error{Errc::kRefused, "references are kept for another time here"}});
   }
-  auto page = core_.store.tree_refs(tree_ref_prefix(of.volume, of.file_id), of.after, kRefsPerAnswer);
+  auto page = disk_.store.tree_refs(tree_ref_prefix(of.volume, of.file_id), of.after, kRefsPerAnswer);
   if (!page) return answer(Refusal{page.error()});
   ListTreesReply reply;
   if (!page->complete) reply.after = tree_ref_key(page->refs.back());
@@ -437,20 +437,20 @@ void Reclaimer::list_trees(const Message& message, const ListTrees& of) {
   for (const auto& ref : page->refs) reply.trees.push_back({{}, ref.tree.level, ref.tree.root});
   // Else the asker would erase these, and anti-entropy would give them back, again and again.
   for (const auto& hash : of.blocks.hashes) {
-    if (!contacts_.senders_of(core_.put_at(of.blocks.key(hash))).empty()) reply.kept.push_back(hash);
+    if (!contacts_.senders_of(disk_.put_at(of.blocks.key(hash))).empty()) reply.kept.push_back(hash);
   }
   answer(std::move(reply));
 }
 
 void Reclaimer::reclaim(const Message& message, const Reclaim& what) {
-  const auto& history = core_.placement.history();
+  const auto& history = ring_.placement.history();
   const auto partition = partition_of(what.blocks.volume, block_partition_key(what.blocks.key({})));
-  const auto owners = core_.placement.head().owners(partition);
+  const auto owners = ring_.placement.head().owners(partition);
   // While hosts may be away, any owner may be the first one in the sender's reach.
   const bool is_first =
-      contacts_.are_kept() ? core_.placement.owns(message.from, partition) : owners.front() == message.from;
+      contacts_.are_kept() ? ring_.placement.owns(message.from, partition) : owners.front() == message.from;
   const bool knows = (!history.changing() || contacts_.are_kept()) && history.head().id == message.layout &&
-                     !refs_.has_just_woken() && core_.keeps(ItemKind::kBlock, partition) && is_first;
+                     !refs_.has_just_woken() && ring_.keeps(ItemKind::kBlock, partition) && is_first;
   if (knows) erase(what.blocks);
 }
 

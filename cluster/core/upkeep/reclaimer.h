@@ -48,7 +48,7 @@
 #include <tuple>
 #include <vector>
 
-#include "cluster/core/core.h"
+#include "cluster/core/network/network.h"
 #include "cluster/core/upkeep/contacts.h"
 #include "cluster/core/upkeep/shedding.h"
 #include "cluster/core/upkeep/tree_refs.h"
@@ -56,10 +56,10 @@
 
 namespace kinfs::cluster {
 
-class Reclaimer {
+class Reclaimer : Uses<Run, const Ring, OwnDisk, Effects, Network> {
  public:
-  Reclaimer(Core& core, const Contacts& contacts, const TreeRefs& refs, Shedding& shedding)
-      : core_(core), contacts_(contacts), refs_(refs), shedding_(shedding) {}
+  Reclaimer(Uses shared, const Contacts& contacts, const TreeRefs& refs, Shedding& shedding)
+      : Uses(shared), contacts_(contacts), refs_(refs), shedding_(shedding) {}
   /// See Node::resume() and Node::upkeep_state().
   void resume(const UpkeepState& state);
   void add_to(UpkeepState& state) const;
@@ -130,11 +130,10 @@ class Reclaimer {
   void shed();
   void erase(const BlockSet& set);
 
-  Core& core_;
   const Contacts& contacts_;
   const TreeRefs& refs_;
   Shedding& shedding_;
-  ChangedFiles& changed_files_ = core_.changed_files(this);
+  ChangedFiles& changed_files_ = disk_.changes.changed_files(this);
   std::optional<ChangedFiles> files_;  // of the present pass
   // Files with blocks whose use may end without any change here. They are looked at less and less often.
   std::set<Bytes> unsettled_;

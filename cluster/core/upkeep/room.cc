@@ -54,19 +54,19 @@ bool is_nearly_full(const StoreUsage& usage) {
 
 void Room::tick() {
   if (syncs_) return;
-  if (!core_.roams()) recall_ = {};
-  if (core_.roams() && !recall_.noted_from) begin_recall();
-  if (core_.now.mono_ms >= measure_ms_) {
-    measure_ms_ = core_.now.mono_ms + kMeasureMs;
+  if (!ring_.roams()) recall_ = {};
+  if (ring_.roams() && !recall_.noted_from) begin_recall();
+  if (run_.now.mono_ms >= measure_ms_) {
+    measure_ms_ = run_.now.mono_ms + kMeasureMs;
     measure();
-    if (core_.is_short_of_room() && core_.roams()) count_missing();
+    if (ring_.is_short_of_room() && ring_.roams()) count_missing();
   }
-  if (core_.now.mono_ms >= forget_unnamed_ms_) {
-    forget_unnamed_ms_ = core_.now.mono_ms + kForgetUnnamedMs;
+  if (run_.now.mono_ms >= forget_unnamed_ms_) {
+    forget_unnamed_ms_ = run_.now.mono_ms + kForgetUnnamedMs;
     std::erase_if(unnamed_,
-                  [this](const auto& one) { return one.second + core_.config.reclaim_after_ms <= core_.age_ms(); });
+                  [this](const auto& one) { return one.second + run_.config.reclaim_after_ms <= disk_.age_ms(); });
   }
-  if (writes_wait_ && core_.now.mono_ms - writes_wait_->last_ms > kWriteWaitsMs) writes_wait_.reset();
+  if (writes_wait_ && run_.now.mono_ms - writes_wait_->last_ms > kWriteWaitsMs) writes_wait_.reset();
   if (to_evict_bytes_ == 0 && unwanted_.empty() && questions_.empty() && !survey_ && spans_.empty()) return;
   const bool can_ask = may_evict();
   if (!can_ask || to_evict_bytes_ == 0) {
@@ -88,7 +88,7 @@ void Room::tick() {
 }
 
 RoomView Room::view() const {
-  const bool is_short = core_.is_short_of_room();
+  const bool is_short = ring_.is_short_of_room();
   return {.bytes = room_bytes_,
           .is_short = is_short,
           .files_not_here = is_short ? not_here_ : 0,
@@ -117,18 +117,18 @@ void Room::set_unwanted(const std::vector<BlockKey>& spans) {
     for (const auto& span : spans)
       unwanted_.push_back({span, partition_of(span.volume, block_partition_key(span)), part});
   }
-  if (!spans.empty()) core_.tick_soon();
+  if (!spans.empty()) run_.tick_soon();
 }
 
 std::optional<Error> Room::admit(const BlockKey& key) {
-  if (!core_.roams()) return std::nullopt;
-  if (core_.config.reclaim_after_ms != 0) unnamed_[key] = core_.age_ms();
-  const auto usage = core_.store.usage();
+  if (!ring_.roams()) return std::nullopt;
+  if (run_.config.reclaim_after_ms != 0) unnamed_[key] = disk_.age_ms();
+  const auto usage = disk_.store.usage();
   if (!is_nearly_full(usage)) return std::nullopt;
-  const auto now_ms = core_.now.mono_ms;
+  const auto now_ms = run_.now.mono_ms;
   // A new wait lets the files in use go too, and the blocks of the journal can go once they have arrived.
   // Once nothing else can go, writes first use up the slack: else each block would wait for the one before.
-  const bool is_sending = core_.store.hint_count(kJournal) != 0 && !core_.journal_waits();
+  const bool is_sending = disk_.store.hint_count(kJournal) != 0 && !backlog_.journal_waits();
   if (!writes_wait_ || (is_sending && (!is_exhausted_ || usage.full))) {
     is_exhausted_ = false;
     needs_survey_ = true;
@@ -142,47 +142,47 @@ std::optional<Error> Room::admit(const BlockKey& key) {
 }
 
 StoreUsage Room::usage_for_programs(std::uint64_t past_bytes) const {
-  auto usage = core_.store.usage();
+  auto usage = disk_.store.usage();
   if (usage.total_bytes != 0) usage.free_bytes += std::min(past_bytes, usage.block_bytes);
   const auto has_room = [this](NodeId host) {
-    return host != core_.config.self && !core_.placement.head().roams(host) && core_.peers.healthy(host) &&
-           !core_.is_full(host);
+    return host != run_.config.self && !ring_.placement.head().roams(host) && ring_.peers.healthy(host) &&
+           !ring_.is_full(host);
   };
-  usage.others_have_room = !core_.roams() && std::ranges::any_of(core_.placement.hosts(), has_room);
+  usage.others_have_room = !ring_.roams() && std::ranges::any_of(ring_.placement.hosts(), has_room);
   if (!may_evict() || usage.total_bytes == 0) return usage;
   constexpr std::uint16_t kSamples = 32;
   std::uint64_t reached = 0;
   for (std::uint16_t partition = 0; partition < kPartitions; partition += kPartitions / kSamples)
     reached += are_enough(partition, owners_in_reach(partition)) ? 1 : 0;
-  const auto staying = pinned_bytes_ + core_.store.hint_count(kJournal) * BlockTree::kLeafBytes;
+  const auto staying = pinned_bytes_ + disk_.store.hint_count(kJournal) * BlockTree::kLeafBytes;
   const auto evictable = (usage.block_bytes - std::min(usage.block_bytes, staying)) / kSamples * reached;
   usage.free_bytes = std::min(usage.total_bytes, usage.free_bytes + evictable);
   const auto room = room_for_write(usage, kBlockReserves);
   if (evictable != 0) usage.room_for_rows = std::max(usage.room_for_rows, room);
   // The blocks of the journal can go once they have arrived, so a file may be larger than this disk.
-  const bool is_sending = reached != 0 && !core_.journal_waits();
+  const bool is_sending = reached != 0 && !backlog_.journal_waits();
   usage.room_for_blocks = is_sending && usage.room_for_rows != 0 ? UINT64_MAX : room;
   return usage;
 }
 
 void Room::defer(std::int64_t for_ms) {
-  deferred_until_ms_ = core_.now.mono_ms + for_ms;
+  deferred_until_ms_ = run_.now.mono_ms + for_ms;
   measure();
 }
 
 void Room::seed(const Asker& asker, const PutBlockRequest& request) {
-  const auto origin = core_.new_id();
-  if (!may_keep(request.key)) return core_.answer(origin, asker, Error{Errc::kNoSpace, "the disk is nearly full"});
-  core_.on_save_failure(origin, [this, asker](const Error& error) { core_.answer(core_.new_id(), asker, error); });
-  core_.save_block(origin, request.key, request.bytes);
-  core_.answer(origin, asker, BlockStored{});
+  const auto origin = run_.new_id();
+  if (!may_keep(request.key)) return net_.answer(origin, asker, Error{Errc::kNoSpace, "the disk is nearly full"});
+  effects_.on_save_failure(origin, [this, asker](const Error& error) { net_.answer(run_.new_id(), asker, error); });
+  effects_.save_block(origin, request.key, request.bytes);
+  net_.answer(origin, asker, BlockStored{});
 }
 
 void Room::measure() {
-  const bool roams = core_.roams();
-  const auto usage = core_.store.usage();
+  const bool roams = ring_.roams();
+  const auto usage = disk_.store.usage();
   const auto used = usage.block_bytes;
-  room_bytes_ = roams ? core_.config.room_bytes : 0;
+  room_bytes_ = roams ? run_.config.room_bytes : 0;
   if (usage.total_bytes != 0) {
     const auto all = used + usage.free_bytes;
     room_bytes_ = std::min(room_bytes_, all - std::min(all, left_free(usage)));
@@ -190,50 +190,50 @@ void Room::measure() {
   const auto margin = std::min(room_bytes_ / 10, kMostMargin);
   const auto goal = room_bytes_ - margin / 2;
   to_evict_bytes_ = roams && used > (to_evict_bytes_ != 0 ? goal : room_bytes_) ? used - goal : 0;
-  const bool was_short = core_.is_short_of_room(), was_full = core_.is_full(core_.config.self);
+  const bool was_short = ring_.is_short_of_room(), was_full = ring_.is_full(run_.config.self);
   const bool is_full = usage.full || (was_full && !has_room_again(usage));
-  core_.set_full(this, is_full);
+  ring_.set_full(this, is_full);
   lacks_room_ = is_deferred() || is_full || (roams && used >= room_bytes_ - (lacks_room_ ? 3 : 1) * margin);
   spare_bytes_ = room_bytes_ - margin - std::min(used, room_bytes_ - margin);
   was_disk_tight_ = roams && lacks_room_ && is_disk_tight();
-  core_.set_short_of_room(this, lacks_room_ || (roams && is_selective_));
-  if (roams ? was_short && !core_.is_short_of_room() : was_full && !is_full) anti_entropy_.compare_all();
+  ring_.set_short_of_room(this, lacks_room_ || (roams && is_selective_));
+  if (roams ? was_short && !ring_.is_short_of_room() : was_full && !is_full) anti_entropy_.compare_all();
 }
 
 bool Room::may_keep(const BlockKey& key) const {
-  return !core_.roams() || !pinned_ || pinned_->contains(key.file_id) || !is_disk_tight();
+  return !ring_.roams() || !pinned_ || pinned_->contains(key.file_id) || !is_disk_tight();
 }
 
 void Room::was_read(const BlockKey& key) {
-  if (!core_.roams()) return;
-  if (core_.now.mono_ms - read_lately_since_ms_ > kReadLatelyMs) {
+  if (!ring_.roams()) return;
+  if (run_.now.mono_ms - read_lately_since_ms_ > kReadLatelyMs) {
     read_lately_.clear();
-    read_lately_since_ms_ = core_.now.mono_ms;
+    read_lately_since_ms_ = run_.now.mono_ms;
   }
   if (!read_lately_.insert(key.file_id).second) return;
-  if (const auto bytes = core_.store.read_block(key, {}))
-    core_.save_block(core_.new_id(), key, *bytes);  // renews its time
+  if (const auto bytes = disk_.store.read_block(key, {}))
+    effects_.save_block(run_.new_id(), key, *bytes);  // renews its time
   if (survey_ || !spans_.empty() || !questions_.empty()) read_since_survey_.insert(key.file_id);
 }
 
 bool Room::is_disk_tight() const {
-  const auto usage = core_.store.usage();
+  const auto usage = disk_.store.usage();
   return usage.total_bytes != 0 && usage.free_bytes < left_free(usage) / 8 * 7;
 }
 
 /// Looks at the roots alone, so a file of which a part is here does not count.
 void Room::count_missing() {
-  if (core_.now.mono_ms < count_.next_ms) return;
-  const auto page = core_.store.tree_refs({}, count_.after, kRefsCountedAtOnce);
+  if (run_.now.mono_ms < count_.next_ms) return;
+  const auto page = disk_.store.tree_refs({}, count_.after, kRefsCountedAtOnce);
   if (!page) return;
   for (const auto& ref : page->refs) {
     const auto& tree = ref.tree;
     count_.missing +=
-        tree.root != kHole && !core_.has_block({ref.row.volume, tree.file_id, 0, tree.root}) && refs_.in_use(ref);
+        tree.root != kHole && !disk_.has_block({ref.row.volume, tree.file_id, 0, tree.root}) && refs_.in_use(ref);
   }
   not_here_ = page->complete ? count_.missing : std::max(not_here_, count_.missing);
   if (page->complete) {
-    count_ = {{}, 0, core_.now.mono_ms + kCountAgainMs};
+    count_ = {{}, 0, run_.now.mono_ms + kCountAgainMs};
   } else {
     count_.after = tree_ref_key(page->refs.back());
   }
@@ -241,19 +241,19 @@ void Room::count_missing() {
 
 /// While the members change, this host may be about to own blocks, and their owners may not have them yet.
 bool Room::may_evict() const {
-  return core_.roams() && !core_.placement.history().changing() && !core_.peers.reached().empty();
+  return ring_.roams() && !ring_.placement.history().changing() && !ring_.peers.reached().empty();
 }
 
 std::vector<NodeId> Room::owners_in_reach(std::uint16_t partition) const {
-  auto owners = core_.placement.owners(partition);
-  std::erase_if(owners, [this](NodeId owner) { return !core_.peers.healthy(owner); });
+  auto owners = ring_.placement.owners(partition);
+  std::erase_if(owners, [this](NodeId owner) { return !ring_.peers.healthy(owner); });
   return owners;
 }
 
 /// Fewer than W copies are enough only if all owners have answered, since an absent one may have room by now.
 bool Room::are_enough(std::uint16_t partition, const std::vector<NodeId>& have, std::size_t lacking) const {
-  return met_by(core_.placement.write_quorums(partition), have) ||
-         (have.size() + lacking == core_.placement.owners(partition).size() && core_.is_held(partition, have));
+  return met_by(ring_.placement.write_quorums(partition), have) ||
+         (have.size() + lacking == ring_.placement.owners(partition).size() && ring_.is_held(partition, have));
 }
 
 /// Much may have changed since the order was found.
@@ -268,32 +268,32 @@ bool Room::stays(const Bytes& file_id, Part part) const {
 
 void Room::survey() {
   is_exhausted_ |= !survey_ && !needs_survey_;
-  if (core_.now.mono_ms < survey_ms_) return;
-  core_.tick_soon();
+  if (run_.now.mono_ms < survey_ms_) return;
+  run_.tick_soon();
   if (!survey_) {
     survey_.emplace();
     read_since_survey_.clear();
     needs_survey_ = false;
   }
-  if (!survey_->survey_some(core_)) return;
+  if (!survey_->survey_some(run_, disk_)) return;
   spans_ = survey_->take(*in_use_, room_bytes_);
   survey_.reset();
   waiting_bytes_ = 0;
-  survey_ms_ = core_.now.mono_ms + kSurveyAgainMs + kSurveyRestPerSpanMs * std::ssize(spans_);
+  survey_ms_ = run_.now.mono_ms + kSurveyAgainMs + kSurveyRestPerSpanMs * std::ssize(spans_);
 }
 
 /// Returns nullopt if all blocks of the span stay, or if it is unknown which.
 std::optional<std::set<Digest256>> Room::blocks_that_stay(const EvictedSpan& span) const {
   if (stays(span.first.file_id, span.part)) return std::nullopt;
   if (!is_past_part(span.part) && span.part != Part::kReplaced) return std::set<Digest256>();
-  const auto refs = refs_of_file(core_.store, span.first);
+  const auto refs = refs_of_file(disk_.store, span.first);
   if (!refs) return std::nullopt;
   std::set<BlockTree> trees;
   for (const auto& ref : *refs) {
     const bool is_held_open = !ref.holder.empty() && ref.holder != kMemberHolder;
     if (!is_of_past(ref) && (is_past_part(span.part) || is_held_open || refs_.in_use(ref))) trees.insert(ref.tree);
   }
-  return blocks_of_trees(core_.store, trees, span.first);
+  return blocks_of_trees(disk_.store, trees, span.first);
 }
 
 /// Takes at most `most` blocks of the first span.
@@ -304,13 +304,13 @@ BlockSet Room::take_blocks(std::deque<EvictedSpan>& spans, std::size_t most) {
   auto before = block_key_bytes(span.first);
   before.pop_back();
   const auto page =
-      staying ? core_.store.items(ItemKind::kBlock, span.partition, before, most + 1).value_or(ItemPage{}) : ItemPage{};
+      staying ? disk_.store.items(ItemKind::kBlock, span.partition, before, most + 1).value_or(ItemPage{}) : ItemPage{};
   for (const auto& item : page.items) {
     const auto key = parse_block_key(item.key);
     if (!key || !span.has(*key)) break;
     span.first.hash = key->hash;
     if (most-- == 0) return out;
-    const bool is_young = item.put_at + core_.config.reclaim_after_ms > core_.age_ms();  // its version may yet come
+    const bool is_young = item.put_at + run_.config.reclaim_after_ms > disk_.age_ms();  // its version may yet come
     if (!staying->contains(key->hash) && !(is_young && is_past_part(span.part))) out.hashes.push_back(key->hash);
   }
   spans.pop_front();
@@ -319,8 +319,8 @@ BlockSet Room::take_blocks(std::deque<EvictedSpan>& spans, std::size_t most) {
 
 /// Whether other files can go soon, so that those in use need not.
 bool Room::awaits_journal() const {
-  return waiting_bytes_ != 0 && core_.store.hint_count(kJournal) != 0 && !core_.journal_waits() && writes_wait_ &&
-         core_.now.mono_ms - writes_wait_->since_ms < kWriteWaitsMs / 3;
+  return waiting_bytes_ != 0 && disk_.store.hint_count(kJournal) != 0 && !backlog_.journal_waits() && writes_wait_ &&
+         run_.now.mono_ms - writes_wait_->since_ms < kWriteWaitsMs / 3;
 }
 
 void Room::ask_for_room() {
@@ -331,7 +331,7 @@ void Room::ask_for_room() {
 }
 
 void Room::ask_owners(std::deque<EvictedSpan>& spans, std::size_t most) {
-  core_.tick_soon();
+  run_.tick_soon();
   for (auto looks = kPageItems; looks > 0 && most > 0 && !spans.empty() && questions_.size() < kMostQuestions;
        --looks) {
     Question question;
@@ -350,32 +350,32 @@ void Room::ask_owners(std::deque<EvictedSpan>& spans, std::size_t most) {
     most -= question.blocks.hashes.size();
     auto& asked = questions_.emplace_back(std::move(question));
     for (const auto owner : owners) {
-      const CallTerms terms{.wait_ms = std::max<std::int64_t>(kOwnersSyncMs, core_.patience_ms(owner)),
-                            .ttl_ms = core_.patience_ms(owner)};
-      core_.calls.ask(asked.pending, owner, SyncBlocks{.blocks = asked.blocks, .checks = true}, terms,
-                      [&asked](const auto& got) {
-                        if (got) (got->all ? asked.have : asked.lack).push_back(got.from);
-                      });
+      const CallTerms terms{.wait_ms = std::max<std::int64_t>(kOwnersSyncMs, ring_.patience_ms(owner)),
+                            .ttl_ms = ring_.patience_ms(owner)};
+      net_.calls.ask(asked.pending, owner, SyncBlocks{.blocks = asked.blocks, .checks = true}, terms,
+                     [&asked](const auto& got) {
+                       if (got) (got->all ? asked.have : asked.lack).push_back(got.from);
+                     });
     }
   }
 }
 
 void Room::begin_recall() {
-  recall_.noted_from = core_.age_ms();
+  recall_.noted_from = disk_.age_ms();
   for (std::uint16_t partition = 0; partition < kPartitions; ++partition) {
-    if (core_.store.sum(ItemKind::kBlock, partition).items != 0) recall_.partitions.push_back(partition);
+    if (disk_.store.sum(ItemKind::kBlock, partition).items != 0) recall_.partitions.push_back(partition);
   }
 }
 
 /// The disk does not say which blocks clients have put, so this enters all young ones into unnamed_, a page at a time.
 /// Returns whether unnamed_ is complete.
 bool Room::recall_unnamed() {
-  const auto is_young = [this](std::uint64_t at) { return at + core_.config.reclaim_after_ms > core_.age_ms(); };
+  const auto is_young = [this](std::uint64_t at) { return at + run_.config.reclaim_after_ms > disk_.age_ms(); };
   if (!is_young(recall_.noted_from.value_or(0))) return true;
   for (std::size_t items = 0; !recall_.partitions.empty() && items < kPageItems;) {
-    const auto page = core_.store.items(ItemKind::kBlock, recall_.partitions.back(), recall_.after, kPageItems);
+    const auto page = disk_.store.items(ItemKind::kBlock, recall_.partitions.back(), recall_.after, kPageItems);
     if (!page) return false;
-    core_.tick_soon();
+    run_.tick_soon();
     items += page->items.size();
     for (const auto& item : page->items) {
       const auto key = parse_block_key(item.key);
@@ -390,7 +390,7 @@ bool Room::recall_unnamed() {
 /// Whether the near hosts have all versions of the block's file. They count copies from the names down, so they would
 /// not notice that any other block is a last copy. Takes the blocks of these versions out of unnamed_.
 bool Room::has_sent_rows(const BlockKey& block) {
-  const auto& store = core_.store;
+  const auto& store = disk_.store;
   auto refs = refs_of_file(store, block);
   if (!refs) return false;
   // A long copy, or an open file without a name, may get its first version when its blocks are old.
@@ -420,7 +420,7 @@ bool Room::has_sent_rows(const BlockKey& block) {
 void Room::evict() {
   const auto questions = std::exchange(questions_, {});
   // The owners may have such a block from an older version, and be about to reclaim it.
-  const auto journal = core_.store.block_hints(kJournal, 0, kMostJournalBlocks);
+  const auto journal = disk_.store.block_hints(kJournal, 0, kMostJournalBlocks);
   if (!journal || journal->size() == kMostJournalBlocks) return spans_.clear();
   std::set<ByteView> on_their_way;
   for (const auto& hint : *journal) on_their_way.insert(hint.key.file_id);
@@ -432,24 +432,24 @@ void Room::evict() {
     // Owners that are short of room leave the blocks of the history to one of them.
     const bool is_shed = is_past_part(question.part) && !question.lack.empty() && !question.have.empty();
     const bool is_safe = are_enough(question.partition, question.have, question.lack.size()) || is_shed ||
-                         core_.bug(PlantedBug::kEvictUnconfirmed);
+                         run_.bug(PlantedBug::kEvictUnconfirmed);
     if (!is_unwanted_part(question.part) && (is_on_its_way || !is_safe))
       waiting_bytes_ += blocks.hashes.size() * BlockTree::kLeafBytes;
     if (is_on_its_way) continue;
     const bool is_only_here = !question.lack.empty() && question.have.empty();  // else they give it to each other
     // An entry that no owner takes would hold up the removals that make room there.
-    const bool can_send = !std::ranges::all_of(core_.placement.owners(question.partition),
-                                               [this](NodeId owner) { return core_.is_full(owner); });
+    const bool can_send = !std::ranges::all_of(ring_.placement.owners(question.partition),
+                                               [this](NodeId owner) { return ring_.is_full(owner); });
     for (const auto& hash : blocks.hashes) {
       if (is_safe && !unnamed_.contains(blocks.key(hash))) batch.erase_blocks.push_back(blocks.key(hash));
-      if (!is_safe && is_only_here && can_send) core_.keep_hint(batch, kJournal, blocks.key(hash));
+      if (!is_safe && is_only_here && can_send) backlog_.keep_hint(batch, kJournal, blocks.key(hash));
     }
   }
   const bool has_freed = !batch.erase_blocks.empty();
   if (batch.empty()) return;
-  core_.save(core_.new_id(), std::move(batch));
+  effects_.save(run_.new_id(), std::move(batch));
   syncs_ = true;
-  core_.after_sync(core_.new_id(), [this, has_freed] {
+  effects_.after_sync(run_.new_id(), [this, has_freed] {
     syncs_ = false;
     if (has_freed) writes_wait_.reset();
     measure();

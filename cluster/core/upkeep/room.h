@@ -4,11 +4,11 @@
 // *short of room*, and says so in its pongs. Then it gets only the blocks that it asks for, and compares none.
 //
 // Beyond its room it evicts files, in the order of eviction_order.h. It never evicts pinned files, and those in use
-// only for a write that waits. A block goes only after its owners have said that it is on their disks (Core::is_held),
+// only for a write that waits. A block goes only after its owners have said that it is on their disks (Ring::is_held),
 // and have the version that names it. A block that they all lack goes into the journal once more. No later file of the
 // order goes in place of such a block, unless the disk is nearly full. For the one exception, see offline_eviction.h.
 //
-// A near host evicts no file, and gets the blocks that it owns until its disk is *full* (Core::is_full). Then it is
+// A near host evicts no file, and gets the blocks that it owns until its disk is *full* (Ring::is_full). Then it is
 // short of room too, and gets none, but keeps its vote on rows. It compares when it has room again.
 //
 // Threading: none.
@@ -22,23 +22,23 @@
 #include <utility>
 #include <vector>
 
-#include "cluster/core/core.h"
+#include "cluster/core/network/network.h"
 #include "cluster/core/upkeep/anti_entropy.h"
 #include "cluster/core/upkeep/eviction_order.h"
 #include "cluster/core/upkeep/tree_refs.h"
 
 namespace kinfs::cluster {
 
-class Room {
+class Room : Uses<Run, Ring, const OwnDisk, Backlog, Effects, Network> {
  public:
-  Room(Core& core, AntiEntropy& anti_entropy, const TreeRefs& refs)
-      : core_(core), anti_entropy_(anti_entropy), refs_(refs) {}
+  Room(Uses shared, AntiEntropy& anti_entropy, const TreeRefs& refs)
+      : Uses(shared), anti_entropy_(anti_entropy), refs_(refs) {}
   /// Call it before anything has saved in this tick.
   void tick();
   /// See Node::pin(), and the four calls after it.
   void pin(std::optional<std::set<Bytes>> files, std::uint64_t bytes);
   bool is_pinned(const Bytes& file_id) const { return pinned_ && pinned_->contains(file_id); }
-  void set_files_in_use(std::optional<Node::FileRanks> files) { in_use_ = std::move(files); }
+  void set_files_in_use(std::optional<FileRanks> files) { in_use_ = std::move(files); }
   void set_selective(bool is_selective);
   void set_unwanted(const std::vector<BlockKey>& spans);
   /// A client wants to put this block. Returns kBusy, so that it asks again, while the disk is nearly full and an
@@ -63,7 +63,7 @@ class Room {
   bool knows_files() const { return pinned_ && in_use_; }
   /// Returns the spans of a complete survey, in the order in which they go. Needs knows_files().
   std::deque<EvictedSpan> order_of(EvictionOrder& survey) const {
-    return survey.take(in_use_.value_or(Node::FileRanks()), room_bytes_);
+    return survey.take(in_use_.value_or(FileRanks()), room_bytes_);
   }
 
  private:
@@ -76,7 +76,7 @@ class Room {
     Part part = Part::kSpare;
   };
 
-  bool is_deferred() const { return deferred_until_ms_ && core_.now.mono_ms < *deferred_until_ms_; }
+  bool is_deferred() const { return deferred_until_ms_ && run_.now.mono_ms < *deferred_until_ms_; }
   void measure();
   void count_missing();
   bool is_disk_tight() const;
@@ -95,11 +95,10 @@ class Room {
   bool has_sent_rows(const BlockKey& block);
   void evict();
 
-  Core& core_;
   AntiEntropy& anti_entropy_;
   const TreeRefs& refs_;
   std::optional<std::set<Bytes>> pinned_ = std::set<Bytes>();
-  std::optional<Node::FileRanks> in_use_ = Node::FileRanks();
+  std::optional<FileRanks> in_use_ = FileRanks();
   std::uint64_t pinned_bytes_ = 0, spare_bytes_ = 0;
   bool is_selective_ = false, lacks_room_ = false, was_disk_tight_ = false;
   std::uint64_t room_bytes_ = 0;

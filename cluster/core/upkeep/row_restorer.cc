@@ -22,10 +22,10 @@ bool RowRestorer::found(RowKey key) {
 }
 
 void RowRestorer::tick() {
-  const auto now_ms = core_.now.mono_ms;
-  for (const auto& key : core_.take_damaged()) {
-    if (core_.bug(PlantedBug::kScrubLooksAway) || waiting_.contains(key)) continue;
-    core_.count(&Counters::rows_damaged, found(key));
+  const auto now_ms = run_.now.mono_ms;
+  for (const auto& key : disk_.take_damaged()) {
+    if (run_.bug(PlantedBug::kScrubLooksAway) || waiting_.contains(key)) continue;
+    run_.count(&Counters::rows_damaged, found(key));
   }
   if (idle() && !waiting_.empty() && now_ms >= again_ms_) {
     queue_.assign(waiting_.begin(), waiting_.end());
@@ -39,7 +39,7 @@ void RowRestorer::tick() {
 
 void RowRestorer::begin(RowKey key) {
   restoring_.emplace();
-  auto others = core_.placement.others_with(shard_of(key.volume, key.partition_key), core_.config.self);
+  auto others = ring_.placement.others_with(shard_of(key.volume, key.partition_key), run_.config.self);
   restoring_->key = std::move(key);
   ask(std::move(others));
 }
@@ -48,8 +48,8 @@ void RowRestorer::begin(RowKey key) {
 void RowRestorer::ask_keepers() {
   if (std::exchange(restoring_->has_asked_keepers, true)) return give_up();
   const auto shard = shard_of(restoring_->key.volume, restoring_->key.partition_key);
-  auto keepers = core_.placement.keepers(ItemKind::kRow, shard);
-  for (const auto owner : core_.placement.owners(shard)) std::erase(keepers, owner);
+  auto keepers = ring_.placement.keepers(ItemKind::kRow, shard);
+  for (const auto owner : ring_.placement.owners(shard)) std::erase(keepers, owner);
   if (keepers.empty()) return give_up();
   restoring_->is_damaged_elsewhere = true;  // what they do not have either is lost
   ask(std::move(keepers));
@@ -58,22 +58,22 @@ void RowRestorer::ask_keepers() {
 void RowRestorer::ask(std::vector<NodeId> others) {
   // An excused host is not waited for: a change of members may wait for this very row.
   // But it may have had the only good copy.
-  const auto& history = core_.placement.history();
+  const auto& history = ring_.placement.history();
   restoring_->is_damaged_elsewhere |= std::erase_if(others, [&](NodeId n) { return !history.waits_for(n); }) != 0;
-  const auto healthy = [this](NodeId node) { return core_.peers.healthy(node); };
+  const auto healthy = [this](NodeId node) { return ring_.peers.healthy(node); };
   if (others.empty()) return ask_keepers();
   if (!std::all_of(others.begin(), others.end(), healthy)) return give_up();
-  const CallTerms terms{.id = core_.new_id()};
+  const CallTerms terms{.id = run_.new_id()};
   for (const auto node : others) {
-    core_.calls.ask(restoring_->asked, node, ReadRow{restoring_->key, std::nullopt, true}, terms,
-                    std::bind_front(&RowRestorer::answered, this));
+    net_.calls.ask(restoring_->asked, node, ReadRow{restoring_->key, std::nullopt, true}, terms,
+                   std::bind_front(&RowRestorer::answered, this));
   }
 }
 
 void RowRestorer::give_up() {
   waiting_.insert(std::move(restoring_->key));
   restoring_.reset();
-  again_ms_ = core_.now.mono_ms + kRestoreAgainMs;
+  again_ms_ = run_.now.mono_ms + kRestoreAgainMs;
 }
 
 void RowRestorer::answered(const Response<ReadRowReply>& got) {
@@ -84,7 +84,7 @@ void RowRestorer::answered(const Response<ReadRowReply>& got) {
     RowPage state;
     if (!got->row.empty()) state.rows.emplace_back(restoring_->key.sort_key, got->row);
     restoring_->states.emplace_back(std::move(state), horizon_.believed(got->floor));
-    if (core_.bug(PlantedBug::kRestoreFromOne)) return end();
+    if (run_.bug(PlantedBug::kRestoreFromOne)) return end();
   }
   if (restoring_->asked.empty()) restoring_->states.empty() ? ask_keepers() : end();
 }
@@ -92,10 +92,10 @@ void RowRestorer::answered(const Response<ReadRowReply>& got) {
 void RowRestorer::end() {
   std::vector<FlooredPage> pages;
   for (const auto& [page, floor] : restoring_->states) pages.push_back({&page, floor});
-  auto merged = reconcile(pages, core_.dots.dates());
+  auto merged = reconcile(pages, disk_.dots.dates());
   const auto restored = std::move(*restoring_);
   restoring_.reset();
-  const auto stored = core_.row(restored.key);
+  const auto stored = disk_.row(restored.key);
   if (stored || stored.error().code != Errc::kCorrupt) return;
   const bool is_lost = merged.rows.empty() && restored.is_damaged_elsewhere;
   Batch batch;
@@ -104,20 +104,20 @@ void RowRestorer::end() {
     // would keep its whole directory from being listed.
     batch.erase_rows.push_back(restored.key);
   } else {
-    core_.observe(merged.rows.front().second);
+    disk_.observe(merged.rows.front().second);
     batch.rows.emplace_back(restored.key, std::move(merged.rows.front().second));
   }
   const auto shard = shard_of(restored.key.volume, restored.key.partition_key);
-  batch.meta = core_.dots.erases(shard);
+  batch.meta = disk_.dots.erases(shard);
   sums_.doubt(ItemKind::kRow, shard);  // what the damaged bytes had added to them, nobody knows
-  const auto origin = core_.new_id();
+  const auto origin = run_.new_id();
   const auto counter = is_lost ? &Counters::rows_lost : &Counters::rows_restored;
-  core_.count(counter);
-  core_.on_save_failure(origin, [this, counter, key = restored.key](const Error&) {
-    core_.uncount(counter);
+  run_.count(counter);
+  effects_.on_save_failure(origin, [this, counter, key = restored.key](const Error&) {
+    run_.uncount(counter);
     waiting_.insert(key);
   });
-  core_.save(origin, std::move(batch));
+  effects_.save(origin, std::move(batch));
 }
 
 }  // namespace kinfs::cluster

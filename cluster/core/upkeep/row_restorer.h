@@ -21,15 +21,16 @@
 #include <utility>
 #include <vector>
 
-#include "cluster/core/core.h"
+#include "cluster/core/network/network.h"
 #include "cluster/core/upkeep/horizon.h"
 #include "cluster/core/upkeep/partition_sums.h"
 
 namespace kinfs::cluster {
 
-class RowRestorer {
+class RowRestorer : Uses<Run, const Ring, OwnDisk, Effects, Network> {
  public:
-  RowRestorer(Core& core, const Horizon& horizon, PartitionSums& sums) : core_(core), horizon_(horizon), sums_(sums) {}
+  RowRestorer(Uses shared, const Horizon& horizon, PartitionSums& sums)
+      : Uses(shared), horizon_(horizon), sums_(sums) {}
   /// The row cannot be read here. Returns false when that was known.
   bool found(RowKey key);
   void tick();
@@ -53,7 +54,6 @@ class RowRestorer {
   void give_up();
   void end();
 
-  Core& core_;
   const Horizon& horizon_;
   PartitionSums& sums_;
   std::deque<RowKey> queue_;

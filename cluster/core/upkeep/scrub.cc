@@ -18,14 +18,14 @@ constexpr std::size_t kMostBeyondRepair = 1000;  // that are remembered
 
 void Scrub::count_blocks() {
   blocks_ = 0;
-  for (std::uint16_t p = 0; p < kPartitions; ++p) blocks_ += core_.store.sum(ItemKind::kBlock, p).items;
+  for (std::uint16_t p = 0; p < kPartitions; ++p) blocks_ += disk_.store.sum(ItemKind::kBlock, p).items;
 }
 
 void Scrub::start() {
   count_blocks();
-  next_ms_ = core_.now.mono_ms + std::min<std::int64_t>(kFirstScrubMs, core_.config.scrub_interval_ms);
-  if (core_.dots.lacks_any()) return hurry();  // that disk may have damaged more, anywhere
-  at_ = core_.config.scrub_from;
+  next_ms_ = run_.now.mono_ms + std::min<std::int64_t>(kFirstScrubMs, run_.config.scrub_interval_ms);
+  if (disk_.dots.lacks_any()) return hurry();  // that disk may have damaged more, anywhere
+  at_ = run_.config.scrub_from;
 }
 
 double Scrub::done() const {
@@ -34,18 +34,18 @@ double Scrub::done() const {
 }
 
 void Scrub::hurry() {
-  core_.store.forget_cached();
+  disk_.store.forget_cached();
   hurries_ = true;
-  next_ms_ = core_.now.mono_ms;
+  next_ms_ = run_.now.mono_ms;
 }
 
 /// Between two blocks or pages of rows, so that a pass takes as long as it should.
 std::int64_t Scrub::pause_ms() const {
   if (hurries_) return 0;
-  const auto usage = core_.store.usage();
+  const auto usage = disk_.store.usage();
   const auto row_pages = std::min<std::uint64_t>(usage.rows_estimate, usage.rows_estimate / kRowPage + kPartitions);
   const auto blocks = std::max(usage.block_bytes / kUsualBlockBytes, blocks_);
-  return core_.config.scrub_interval_ms / static_cast<std::int64_t>(blocks + row_pages + 1);
+  return run_.config.scrub_interval_ms / static_cast<std::int64_t>(blocks + row_pages + 1);
 }
 
 void Scrub::next_place() {
@@ -70,7 +70,7 @@ bool Scrub::step() {
     const auto& [partition, kind, after] = at_;
     // Data that is not owned here is read too: it counts as a copy, and may be the last one.
     auto page =
-        last_page_ ? ItemPage{} : core_.store.items(kind, partition, after, kind == ItemKind::kRow ? kRowPage : kPage);
+        last_page_ ? ItemPage{} : disk_.store.items(kind, partition, after, kind == ItemKind::kRow ? kRowPage : kPage);
     if (!page || page->items.empty()) {
       next_place();
       continue;
@@ -87,21 +87,21 @@ bool Scrub::step() {
 }
 
 void Scrub::tick() {
-  const auto now_ms = core_.now.mono_ms;
+  const auto now_ms = run_.now.mono_ms;
   rows_.tick();
   if (restoring_) return;
-  if (core_.config.scrub_interval_ms == 0 && !hurries_) return;
-  core_.rest.tick_by(next_ms_);
+  if (run_.config.scrub_interval_ms == 0 && !hurries_) return;
+  run_.rest.tick_by(next_ms_);
   if (now_ms < next_ms_) return;
   if (step()) {
     next_ms_ = now_ms + pause_ms();
     return;
   }
   if (at_.partition < kPartitions || !rows_.idle()) return;
-  core_.count(&Counters::scrub_passes);
+  run_.count(&Counters::scrub_passes);
   // Blocks of removed files have gone meanwhile.
   std::erase_if(beyond_repair_, [this](const BlockKey& key) {
-    const auto block = core_.store.get_block(key);
+    const auto block = disk_.store.get_block(key);
     return block || block.error().code == Errc::kNotFound;
   });
   count_blocks();
@@ -111,34 +111,34 @@ void Scrub::tick() {
 }
 
 void Scrub::look(const std::vector<Item>& rows) {
-  core_.count(&Counters::rows_scrubbed, rows.size());
+  run_.count(&Counters::rows_scrubbed, rows.size());
   for (const auto& item : rows) {
     if (item.oldest != Hlc{}) continue;
     auto key = parse_row_key(item.key);
     // A key in the format of another version of kinfs is not damaged.
     if (!key) continue;
-    const auto row = core_.store.get(*key);
+    const auto row = disk_.store.get(*key);
     if (row || row.error().code != Errc::kCorrupt) continue;
-    core_.count(&Counters::rows_damaged);
-    if (!core_.bug(PlantedBug::kScrubLooksAway)) rows_.found(std::move(*key));
+    run_.count(&Counters::rows_damaged);
+    if (!run_.bug(PlantedBug::kScrubLooksAway)) rows_.found(std::move(*key));
   }
 }
 
 void Scrub::look(const BlockKey& key) {
-  core_.count(&Counters::blocks_scrubbed);
-  const auto block = core_.store.get_block(key);
+  run_.count(&Counters::blocks_scrubbed);
+  const auto block = disk_.store.get_block(key);
   if (block || block.error().code != Errc::kCorrupt) {
     if (block) beyond_repair_.erase(key);
     return;
   }
-  core_.count(&Counters::blocks_damaged);
-  if (core_.bug(PlantedBug::kScrubLooksAway)) return;
-  if (const auto twin = read_any_twin(core_.store, key); twin && sha256(*twin) == key.hash) return restore(key, twin);
+  run_.count(&Counters::blocks_damaged);
+  if (run_.bug(PlantedBug::kScrubLooksAway)) return;
+  if (const auto twin = read_any_twin(disk_.store, key); twin && sha256(*twin) == key.hash) return restore(key, twin);
   restoring_.emplace();
   restoring_->key = key;
   const auto partition = partition_of(key.volume, block_partition_key(key));
-  for (const auto keeper : core_.placement.keepers(ItemKind::kBlock, partition)) {
-    if (keeper != core_.config.self && core_.peers.healthy(keeper)) restoring_->left.push_back(keeper);
+  for (const auto keeper : ring_.placement.keepers(ItemKind::kBlock, partition)) {
+    if (keeper != run_.config.self && ring_.peers.healthy(keeper)) restoring_->left.push_back(keeper);
   }
   ask_next();
 }
@@ -153,17 +153,17 @@ void Scrub::ask_next() {
     restoring_.reset();
     restore(key, got->bytes);
   };
-  core_.block_sender.fetch(restoring_->asked, restoring_->left.back(), {restoring_->key}, {}, then);
+  net_.block_sender.fetch(restoring_->asked, restoring_->left.back(), {restoring_->key}, {}, then);
   restoring_->left.pop_back();
 }
 
 void Scrub::restore(const BlockKey& key, const SharedBytes& bytes) {
   beyond_repair_.erase(key);
-  core_.count(&Counters::blocks_restored);
-  const auto origin = core_.new_id();
-  core_.on_save_failure(origin, [this](const Error&) { core_.uncount(&Counters::blocks_restored); });
+  run_.count(&Counters::blocks_restored);
+  const auto origin = run_.new_id();
+  effects_.on_save_failure(origin, [this](const Error&) { run_.uncount(&Counters::blocks_restored); });
   // Over what is there: the store compares that with the hash first.
-  core_.save_block(origin, key, bytes);
+  effects_.save_block(origin, key, bytes);
 }
 
 }  // namespace kinfs::cluster

@@ -16,14 +16,15 @@
 #include <set>
 #include <vector>
 
-#include "cluster/core/core.h"
+#include "cluster/core/network/network.h"
 #include "cluster/core/upkeep/row_restorer.h"
 
 namespace kinfs::cluster {
 
-class Scrub {
+class Scrub : Uses<Run, const Ring, OwnDisk, Effects, Network> {
  public:
-  Scrub(Core& core, const Horizon& horizon, PartitionSums& sums) : core_(core), rows_(core, horizon, sums) {}
+  Scrub(Uses shared, const Horizon& horizon, PartitionSums& sums)
+      : Uses(shared), rows_({run_, ring_, disk_, effects_, net_}, horizon, sums) {}
   void start();
   /// Call it before anything has saved in this tick.
   void tick();
@@ -54,7 +55,6 @@ class Scrub {
   void count_blocks();
   std::int64_t pause_ms() const;
 
-  Core& core_;
   RowRestorer rows_;
   ScrubPosition at_;
   std::deque<Item> page_;  // the next blocks

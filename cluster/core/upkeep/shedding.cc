@@ -17,7 +17,7 @@ bool Shedding::set_duty(PastDuty duty) {
 
 bool Shedding::sheds(std::uint16_t partition) const {
   const auto is_roomier = [this](NodeId node) { return contains(duty_.roomier, node); };
-  return duty_.kept_from && std::ranges::any_of(core_.placement.head().owners(partition), is_roomier);
+  return duty_.kept_from && std::ranges::any_of(ring_.placement.head().owners(partition), is_roomier);
 }
 
 bool Shedding::is_beyond_room(const TreeRef& ref) const {
@@ -28,10 +28,10 @@ bool Shedding::is_beyond_room(const TreeRef& ref) const {
 
 std::optional<bool> Shedding::is_in_use(const BlockKey& key) {
   if (key.volume != kVolumeHome) return true;
-  if (!core_.placement.reading().has_files_everywhere() || core_.dots.lacks_any()) return std::nullopt;
+  if (!ring_.placement.reading().has_files_everywhere() || disk_.dots.lacks_any()) return std::nullopt;
   const BlockKey span{key.volume, key.file_id, key.span, {}};
-  if (in_use_.round != core_.round() || in_use_.span != span)
-    in_use_ = {core_.round(), span, blocks_in_use(core_.store, span)};
+  if (in_use_.round != run_.round() || in_use_.span != span)
+    in_use_ = {run_.round(), span, blocks_in_use(disk_.store, span)};
   return in_use_.hashes ? std::optional(in_use_.hashes->contains(key.hash)) : std::nullopt;
 }
 
@@ -42,8 +42,8 @@ bool Shedding::takes(const BlockKey& key) {
 }
 
 bool Shedding::gives(const BlockKey& key) {
-  const bool is_changing = core_.placement.history().changing();
-  return is_in_use(key).value_or(is_changing) || (is_changing && core_.age_of(key) < core_.config.reclaim_after_ms);
+  const bool is_changing = ring_.placement.history().changing();
+  return is_in_use(key).value_or(is_changing) || (is_changing && disk_.age_of(key) < run_.config.reclaim_after_ms);
 }
 
 void Shedding::shed(BlockSet blocks) {
@@ -52,7 +52,7 @@ void Shedding::shed(BlockSet blocks) {
 }
 
 void Shedding::vouch_for(const BlockSet& blocks) {
-  if (blocks.file_id != left_.file_id || core_.bug(PlantedBug::kShedTogether)) return;
+  if (blocks.file_id != left_.file_id || run_.bug(PlantedBug::kShedTogether)) return;
   asked_.cancel();
   left_ = {};
 }
@@ -65,14 +65,14 @@ void Shedding::ask_next() {
   BlockSet blocks{left_.volume, left_.file_id, left_.span, {}};
   for (; !left_.hashes.empty() && blocks.hashes.size() < kMostAsked; left_.hashes.pop_back())
     blocks.hashes.push_back(left_.hashes.back());
-  const auto answered = [this, blocks, layout = core_.placement.head().id()](const Response<SyncBlocksReply>& got) {
-    if (got && got->all && layout == core_.placement.head().id()) return erase(blocks);
+  const auto answered = [this, blocks, layout = ring_.placement.head().id()](const Response<SyncBlocksReply>& got) {
+    if (got && got->all && layout == ring_.placement.head().id()) return erase(blocks);
     if (asked_.empty()) ask_next();
   };
-  for (const auto owner : core_.placement.head().owners(partition)) {
-    if (!contains(duty_.roomier, owner) || !core_.peers.healthy(owner) || core_.placement.history().changing())
+  for (const auto owner : ring_.placement.head().owners(partition)) {
+    if (!contains(duty_.roomier, owner) || !ring_.peers.healthy(owner) || ring_.placement.history().changing())
       continue;
-    core_.calls.ask(asked_, owner, SyncBlocks{.blocks = blocks, .checks = true}, {.wait_ms = kAnswerMs}, answered);
+    net_.calls.ask(asked_, owner, SyncBlocks{.blocks = blocks, .checks = true}, {.wait_ms = kAnswerMs}, answered);
   }
   if (asked_.empty()) left_ = {};  // the reclaimer comes back to this file
 }
@@ -88,14 +88,14 @@ void Shedding::erase(const BlockSet& blocks) {
   for (const auto& hash : blocks.hashes) {
     auto key = blocks.key(hash);
     const auto is_used = is_in_use(key);
-    if (is_used.value_or(false) || core_.age_of(key) < core_.config.reclaim_after_ms) continue;
+    if (is_used.value_or(false) || disk_.age_of(key) < run_.config.reclaim_after_ms) continue;
     if (!is_used.has_value()) doubts_ += shed_in_doubt_[key.file_id].insert(read_be64(bytes_view(hash))).second ? 1 : 0;
     batch.erase_blocks.push_back(std::move(key));
   }
-  core_.count(&Counters::blocks_surrendered, batch.erase_blocks.size());
-  core_.save(core_.new_id(), std::move(batch));
+  run_.count(&Counters::blocks_surrendered, batch.erase_blocks.size());
+  effects_.save(run_.new_id(), std::move(batch));
   syncs_ = true;
-  core_.after_sync(core_.new_id(), [this] {
+  effects_.after_sync(run_.new_id(), [this] {
     syncs_ = false;
     ask_next();
   });

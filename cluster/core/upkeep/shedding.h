@@ -14,14 +14,14 @@
 #include <optional>
 #include <set>
 
-#include "cluster/core/core.h"
+#include "cluster/core/network/network.h"
 #include "cluster/core/upkeep/past_duty.h"
 
 namespace kinfs::cluster {
 
-class Shedding {
+class Shedding : Uses<Run, const Ring, const OwnDisk, Effects, Network> {
  public:
-  explicit Shedding(Core& core) : core_(core) {}
+  explicit Shedding(Uses shared) : Uses(shared) {}
   const PastDuty& duty() const { return duty_; }
   /// Returns whether this host is now to fetch blocks that it went without.
   bool set_duty(PastDuty duty);
@@ -52,7 +52,6 @@ class Shedding {
   void ask_next();
   void erase(const BlockSet& blocks);
 
-  Core& core_;
   PastDuty duty_;
   BlockSet left_;  // have not been asked about
   OpenCalls asked_;

@@ -10,18 +10,18 @@ namespace kinfs::cluster {
 
 std::optional<SupersededBlocks::Trees> SupersededBlocks::trees_of(const Bytes& file_id) const {
   constexpr std::size_t kMostRefs = 1 << 16;  // it runs on the daemon's loop
-  const auto page = core_.store.tree_refs(tree_ref_prefix(kVolumeHome, file_id), {}, kMostRefs);
+  const auto page = disk_.store.tree_refs(tree_ref_prefix(kVolumeHome, file_id), {}, kMostRefs);
   if (!page || !page->complete) return std::nullopt;
   Trees out;
   std::map<RowKey, Result<Row>> rows;
   for (const auto& ref : page->refs) {
     if (ref.holder == kMemberHolder) continue;
     if (!ref.holder.empty()) {
-      const bool is_over = is_of_past(ref) && (core_.roams() || ref.unused_since != 0);
+      const bool is_over = is_of_past(ref) && (ring_.roams() || ref.unused_since != 0);
       (is_over ? out.ended : out.kept).insert(ref.tree);
       continue;
     }
-    if (!rows.contains(ref.row)) rows.emplace(ref.row, core_.row(ref.row));
+    if (!rows.contains(ref.row)) rows.emplace(ref.row, disk_.row(ref.row));
     const auto& row = rows.at(ref.row);
     const bool is_live = !row || std::ranges::any_of(row->versions, [&](const auto& v) { return v.tree == ref.tree; });
     (is_live ? out.live : out.ended).insert(ref.tree);
@@ -32,45 +32,45 @@ std::optional<SupersededBlocks::Trees> SupersededBlocks::trees_of(const Bytes& f
 SupersededBlocks::Verdict SupersededBlocks::judge(const BlockKey& span) const {
   constexpr std::int64_t kTreesPerMs = 16;
   auto trees = trees_of(span.file_id).value_or(Trees());
-  Verdict out{.saves = core_.tree_saves(),
-              .holds_until_ms = core_.now.mono_ms + std::ssize(trees.ended) / kTreesPerMs + std::ssize(trees.kept)};
+  Verdict out{.saves = disk_.changes.tree_saves(),
+              .holds_until_ms = run_.now.mono_ms + std::ssize(trees.ended) / kTreesPerMs + std::ssize(trees.kept)};
   if (std::ranges::includes(trees.live, trees.ended)) return out;
   trees.kept.insert(trees.live.begin(), trees.live.end());
-  auto needed = blocks_of_trees(core_.store, trees.kept, span);
+  auto needed = blocks_of_trees(disk_.store, trees.kept, span);
   if (!needed) return out;
   out.needed = std::move(*needed);
   // A root is put last. Later blocks belong to a version that is still to come.
   for (const auto& tree : trees.live.empty() ? trees.ended : trees.live)
-    out.until_at = std::max(out.until_at, core_.put_at({span.volume, span.file_id, 0, tree.root}));
+    out.until_at = std::max(out.until_at, disk_.put_at({span.volume, span.file_id, 0, tree.root}));
   return out;
 }
 
 bool SupersededBlocks::has(const BlockKey& key, std::uint64_t put_at) {
   constexpr std::size_t kMostVerdicts = 64;
   constexpr std::int64_t kMostVerdictMs = 2000;  // other references than those of rows change unnoticed
-  const auto young_ms = core_.config.reclaim_after_ms;
-  if (key.volume != kVolumeHome || young_ms == 0 || put_at == 0 || core_.dots.lacks_any() ||
-      !core_.placement.reading().has_files_everywhere() || (!core_.roams() && put_at + young_ms <= core_.age_ms()))
+  const auto young_ms = run_.config.reclaim_after_ms;
+  if (key.volume != kVolumeHome || young_ms == 0 || put_at == 0 || disk_.dots.lacks_any() ||
+      !ring_.placement.reading().has_files_everywhere() || (!ring_.roams() && put_at + young_ms <= disk_.age_ms()))
     return false;
   const BlockKey span{key.volume, key.file_id, key.span, {}};
   if (verdicts_.size() > kMostVerdicts) verdicts_.clear();
   const auto [known, is_new] = verdicts_.try_emplace(span);
   auto& verdict = known->second;
-  const auto until_ms = verdict.holds_until_ms + (verdict.saves == core_.tree_saves() ? kMostVerdictMs : 0);
-  if (is_new || core_.now.mono_ms >= until_ms) verdict = judge(span);
+  const auto until_ms = verdict.holds_until_ms + (verdict.saves == disk_.changes.tree_saves() ? kMostVerdictMs : 0);
+  if (is_new || run_.now.mono_ms >= until_ms) verdict = judge(span);
   return put_at <= verdict.until_at && !verdict.needed.contains(key.hash);
 }
 
 bool SupersededBlocks::wants(const BlockKey& key) {
-  if (core_.dots.lacks_any()) return true;
+  if (disk_.dots.lacks_any()) return true;
   const BlockKey span{key.volume, key.file_id, key.span, {}};
-  if (referenced_.round != core_.round() || referenced_.span != span) {
+  if (referenced_.round != run_.round() || referenced_.span != span) {
     constexpr std::size_t kMostTrees = 4096;
-    referenced_ = {core_.round(), span, std::nullopt};
+    referenced_ = {run_.round(), span, std::nullopt};
     if (auto trees = trees_of(key.file_id); trees && trees->ended.size() < kMostTrees) {
       trees->live.merge(trees->kept);
       trees->live.merge(trees->ended);
-      referenced_.hashes = blocks_of_trees(core_.store, trees->live, span);
+      referenced_.hashes = blocks_of_trees(disk_.store, trees->live, span);
     }
   }
   return !referenced_.hashes || referenced_.hashes->contains(key.hash);
@@ -86,7 +86,7 @@ Digest128 SupersededBlocks::digest_of_needs(const Bytes& file_id) const {
 }
 
 void SupersededBlocks::leave_out(const BlockKey& key) {
-  if (left_out_.empty()) forget_ms_ = core_.now.mono_ms + core_.config.reclaim_after_ms;
+  if (left_out_.empty()) forget_ms_ = run_.now.mono_ms + run_.config.reclaim_after_ms;
   const auto [file, is_new] = left_out_.try_emplace(key.file_id);
   if (is_new) file->second.trees = digest_of_needs(key.file_id);
   file->second.partitions.insert(partition_of(key.volume, block_partition_key(key)));
@@ -94,8 +94,8 @@ void SupersededBlocks::leave_out(const BlockKey& key) {
 
 std::set<std::uint16_t> SupersededBlocks::take_outdated() {
   std::set<std::uint16_t> out;
-  const bool are_old = core_.now.mono_ms >= forget_ms_;
-  if (std::exchange(saves_, core_.tree_saves()) == core_.tree_saves() && !are_old) return out;
+  const bool are_old = run_.now.mono_ms >= forget_ms_;
+  if (std::exchange(saves_, disk_.changes.tree_saves()) == disk_.changes.tree_saves() && !are_old) return out;
   std::erase_if(left_out_, [&](const auto& file) {
     if (!are_old && file.second.trees == digest_of_needs(file.first)) return false;
     out.insert(file.second.partitions.begin(), file.second.partitions.end());

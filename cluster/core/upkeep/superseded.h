@@ -15,14 +15,15 @@
 #include <optional>
 #include <set>
 
-#include "cluster/core/core.h"
+#include "cluster/core/disk/own_disk.h"
 
 namespace kinfs::cluster {
 
-class SupersededBlocks {
+class SupersededBlocks : Uses<const Run, const Ring, const OwnDisk> {
  public:
-  explicit SupersededBlocks(const Core& core) : core_(core) {}
-  /// `put_at`: see Core::put_at(). False in doubt. For a file with many versions, the answer may be some seconds old.
+  explicit SupersededBlocks(Uses shared) : Uses(shared) {}
+  /// `put_at`: see OwnDisk::put_at(). False in doubt. For a file with many versions, the answer may be some seconds
+  /// old.
   bool has(const BlockKey& key, std::uint64_t put_at);
   /// Whether this host fetches a block that is superseded on another one. True in doubt.
   bool wants(const BlockKey& key);
@@ -40,7 +41,7 @@ class SupersededBlocks {
   struct Verdict {
     std::uint64_t until_at = 0;  // the blocks that were put up to this age are superseded, but for
     std::set<Digest256> needed;
-    std::uint64_t saves = 0;  // Core::tree_saves()
+    std::uint64_t saves = 0;  // ChangeLog::tree_saves()
     std::int64_t holds_until_ms = 0;
   };
   struct LeftOut {
@@ -53,7 +54,6 @@ class SupersededBlocks {
   Digest128 digest_of_needs(const Bytes& file_id) const;
   Verdict judge(const BlockKey& span) const;
 
-  const Core& core_;
   std::map<BlockKey, Verdict> verdicts_;  // by span
   struct {
     std::uint64_t round = 0;
@@ -61,7 +61,7 @@ class SupersededBlocks {
     std::optional<std::set<Digest256>> hashes;
   } referenced_;                       // as found last
   std::map<Bytes, LeftOut> left_out_;  // by file id
-  std::uint64_t saves_ = 0;            // Core::tree_saves() at the last take_outdated()
+  std::uint64_t saves_ = 0;            // ChangeLog::tree_saves() at the last take_outdated()
   std::int64_t forget_ms_ = 0;
 };
 

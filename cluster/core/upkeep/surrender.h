@@ -15,15 +15,15 @@
 #include <optional>
 #include <vector>
 
-#include "cluster/core/core.h"
+#include "cluster/core/network/network.h"
 #include "cluster/core/upkeep/copy_check.h"
 
 namespace kinfs::cluster {
 
-class Surrender {
+class Surrender : Uses<Run, const Ring, OwnDisk, const Backlog, Effects, Network> {
  public:
-  explicit Surrender(Core& core) : core_(core) {}
-  /// The rows or the blocks of a partition, as they were when Core::changes() had that value.
+  explicit Surrender(Uses shared) : Uses(shared) {}
+  /// The rows or the blocks of a partition, as they were when ChangeLog::count() had that value.
   struct Confirmed {
     ItemKind kind{};
     std::uint16_t partition = 0;
@@ -40,7 +40,6 @@ class Surrender {
   bool still_holds() const;
   void erase(const CopyCheck& check);
 
-  Core& core_;
   LayoutId head_;
   std::deque<Confirmed> queue_;
   Bytes after_;                     // items of the first partition up to this key have had their turn

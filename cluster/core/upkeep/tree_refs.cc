@@ -73,58 +73,56 @@ bool TreeRefs::in_use(const TreeRef& ref) const { return is_named_by_row(ref).va
 /// Returns nullopt if the row cannot be read, or may be missing.
 std::optional<bool> TreeRefs::is_named_by_row(const TreeRef& ref) const {
   if (!ref.holder.empty()) return false;
-  if (core_.lacks(shard_of(ref.row.volume, ref.row.partition_key))) return std::nullopt;
-  const auto row = core_.row(ref.row);
+  if (disk_.lacks(shard_of(ref.row.volume, ref.row.partition_key))) return std::nullopt;
+  const auto row = disk_.row(ref.row);
   if (!row) return std::nullopt;
   return std::any_of(row->versions.begin(), row->versions.end(), [&](const Version& v) { return v.tree == ref.tree; });
 }
 
 void TreeRefs::hold(const Asker& asker, HoldTreesRequest request) {
-  const auto origin = core_.new_id();
+  const auto origin = run_.new_id();
   Batch batch;
   for (auto& tree : request.trees) {
-    if (core_.config.reclaim_after_ms == 0) break;
-    batch.put_refs.push_back({std::move(tree), {request.volume, {}, {}}, kHolder, core_.age_ms()});
+    if (run_.config.reclaim_after_ms == 0) break;
+    batch.put_refs.push_back({std::move(tree), {request.volume, {}, {}}, kHolder, disk_.age_ms()});
     runs_out(batch.put_refs.back());
   }
-  core_.on_save_failure(origin, [this, asker](const Error& error) { core_.answer(core_.new_id(), asker, error); });
-  core_.save(origin, std::move(batch));
-  core_.answer(origin, asker, TreesHeld{core_.config.reclaim_after_ms});
+  effects_.on_save_failure(origin, [this, asker](const Error& error) { net_.answer(run_.new_id(), asker, error); });
+  effects_.save(origin, std::move(batch));
+  net_.answer(origin, asker, TreesHeld{run_.config.reclaim_after_ms});
 }
 
-std::int64_t TreeRefs::settle_ms() const {
-  return std::min<std::int64_t>(kSettleMs, core_.config.reclaim_after_ms / 4);
-}
+std::int64_t TreeRefs::settle_ms() const { return std::min<std::int64_t>(kSettleMs, run_.config.reclaim_after_ms / 4); }
 
 /// The age goes on while a machine sleeps, and what its mounts hold runs out: they come first when it wakes.
 void TreeRefs::notice_sleep() {
-  const auto before = std::exchange(tick_at_, core_.age_ms());
+  const auto before = std::exchange(tick_at_, disk_.age_ms());
   if (before != 0 && tick_at_ - before > kSleptMs) {
     asleep_at_ = asleep_at_.value_or(before);
-    settled_ms_ = core_.now.mono_ms + settle_ms();
+    settled_ms_ = run_.now.mono_ms + settle_ms();
   }
-  if (core_.now.mono_ms >= settled_ms_) asleep_at_.reset();
-  if (blocks_put_ != core_.counters.blocks_put) block_put_ms_ = core_.now.mono_ms;
-  blocks_put_ = core_.counters.blocks_put;
+  if (run_.now.mono_ms >= settled_ms_) asleep_at_.reset();
+  if (blocks_put_ != run_.counters.blocks_put) block_put_ms_ = run_.now.mono_ms;
+  blocks_put_ = run_.counters.blocks_put;
 }
 
-bool TreeRefs::has_just_woken() const { return asleep_at_ || (tick_at_ != 0 && core_.age_ms() - tick_at_ > kSleptMs); }
+bool TreeRefs::has_just_woken() const { return asleep_at_ || (tick_at_ != 0 && disk_.age_ms() - tick_at_ > kSleptMs); }
 
 /// Time::mono_ms does not count the sleep.
 bool TreeRefs::may_have_slept_in_a_write() const {
-  const bool put_lately = block_put_ms_ && core_.now.mono_ms - *block_put_ms_ < core_.config.reclaim_after_ms;
-  return has_just_woken() && (put_lately || blocks_put_ != core_.counters.blocks_put);
+  const bool put_lately = block_put_ms_ && run_.now.mono_ms - *block_put_ms_ < run_.config.reclaim_after_ms;
+  return has_just_woken() && (put_lately || blocks_put_ != run_.counters.blocks_put);
 }
 
 /// For how long after its end a reference may stand for an open file. A mount that has not held a file for half of the
 /// time puts its blocks again (fs/files/block_holder.h).
 std::uint64_t TreeRefs::open_for_ms(const TreeRef& ref) const {
-  return ref.holder.empty() ? core_.config.reclaim_after_ms / 2 : core_.config.reclaim_after_ms;
+  return ref.holder.empty() ? run_.config.reclaim_after_ms / 2 : run_.config.reclaim_after_ms;
 }
 
 /// Asks for a sweep when `ref` is named in no inventory any more, or else when it can be dropped.
 void TreeRefs::runs_out(const TreeRef& ref) {
-  const auto at = ref.unused_since + (may_be_open(ref) ? open_for_ms(ref) : core_.config.reclaim_after_ms);
+  const auto at = ref.unused_since + (may_be_open(ref) ? open_for_ms(ref) : run_.config.reclaim_after_ms);
   runs_out_at_ = std::min(runs_out_at_.value_or(at), at);
 }
 
@@ -140,7 +138,7 @@ void TreeRefs::sweep_again(bool at_once) {
   is_wanted_ = true;
   if (!at_once) return;
   next_ms_ = 0;
-  core_.tick_soon();
+  run_.tick_soon();
 }
 
 void TreeRefs::released(const Bytes& file_id) { unswept_.add(tree_ref_prefix(kVolumeHome, file_id)); }
@@ -168,21 +166,21 @@ void TreeRefs::listed(NodeId node, bool has_changed) {
 }
 
 void TreeRefs::tick() {
-  if (core_.config.reclaim_after_ms == 0) return;
+  if (run_.config.reclaim_after_ms == 0) return;
   notice_sleep();
   if (!sweep_) {
-    if (syncs_ || core_.now.mono_ms < next_ms_) return;
-    const auto& book = core_.dots.contacts();
+    if (syncs_ || run_.now.mono_ms < next_ms_) return;
+    const auto& book = disk_.dots.contacts();
     const bool some_run_out = runs_out_at_ && *runs_out_at_ <= tick_at_;
     needs_stamp_ += some_run_out;
-    if (!is_wanted_ && !some_run_out && saves_ == core_.tree_saves() && book == swept_book_) return;
-    sweep_ = Sweep{{}, core_.now.mono_ms, book.departures != swept_book_.departures, {}, unswept_.take()};
+    if (!is_wanted_ && !some_run_out && saves_ == disk_.changes.tree_saves() && book == swept_book_) return;
+    sweep_ = Sweep{{}, run_.now.mono_ms, book.departures != swept_book_.departures, {}, unswept_.take()};
     is_wanted_ = false;
     runs_out_at_.reset();
-    saves_ = core_.tree_saves();
+    saves_ = disk_.changes.tree_saves();
     swept_book_ = book;
   }
-  auto page = refs_of_files(core_.store, sweep_->files, sweep_->after, kRefsPerTick);
+  auto page = refs_of_files(disk_.store, sweep_->files, sweep_->after, kRefsPerTick);
   if (!page) {
     unswept_.add(sweep_->files);
     is_wanted_ = true;
@@ -193,10 +191,10 @@ void TreeRefs::tick() {
   for (auto& ref : page->refs) sweep(std::move(ref), batch);
   is_wanted_ |= !batch.empty();  // the save may fail
   needs_stamp_ += !batch.empty();
-  const auto origin = core_.new_id();
-  core_.on_save_failure(origin, [this](const Error&) { unswept_.add_all(); });
-  core_.save(origin, std::move(batch));
-  if (!page->complete) return core_.tick_soon();
+  const auto origin = run_.new_id();
+  effects_.on_save_failure(origin, [this](const Error&) { unswept_.add_all(); });
+  effects_.save(origin, std::move(batch));
+  if (!page->complete) return run_.tick_soon();
   end_sweep();
 }
 
@@ -206,35 +204,34 @@ void TreeRefs::sweep(TreeRef ref, Batch& batch) {
     return;
   }
   const auto is_used = is_named_by_row(ref);
-  const auto since = is_used.value_or(true) ? 0 : ref.unused_since == 0 ? core_.age_ms() : ref.unused_since;
+  const auto since = is_used.value_or(true) ? 0 : ref.unused_since == 0 ? disk_.age_ms() : ref.unused_since;
   const bool has_changed = std::exchange(ref.unused_since, since) != since;
   const bool is_named = ref.kept_for != NodeId{};
   const auto keepers = contacts_.keepers_of(ref);
-  const bool has_time = !is_named && !has_run_out(ref, core_.config.reclaim_after_ms);
+  const bool has_time = !is_named && !has_run_out(ref, run_.config.reclaim_after_ms);
   if (!has_time && keepers.empty()) return batch.drop_refs.push_back(std::move(ref));
   if (has_time && since != 0) runs_out(ref);
   // A short inventory compares only the rows of files (inventory.h), so it must name the trees of any other rows.
   const bool settles = is_used == true && ref.row.volume == kVolumeHome;
-  if (!settles && !core_.bug(PlantedBug::kSettleUnused))
-    unswept_.add(tree_ref_prefix(ref.row.volume, ref.tree.file_id));
+  if (!settles && !run_.bug(PlantedBug::kSettleUnused)) unswept_.add(tree_ref_prefix(ref.row.volume, ref.tree.file_id));
   // A row that is missing here counts as in use, and may turn out to be removed without any save.
-  is_wanted_ |= core_.dots.lacks_any();
+  is_wanted_ |= disk_.dots.lacks_any();
   (is_named ? sweep_->kept.named : sweep_->kept.replaced).insert(keepers.begin(), keepers.end());
   if (is_named) sweep_->kept.named.insert(ref.named_by);
   // The reclaimer counts what is kept for members that are away.
-  if (!keepers.empty() && (has_changed || sweep_->has_departure)) core_.note_changed_file(ref.tree.file_id);
+  if (!keepers.empty() && (has_changed || sweep_->has_departure)) disk_.changes.note_changed_file(ref.tree.file_id);
   if (has_changed) batch.put_refs.push_back(std::move(ref));
 }
 
 void TreeRefs::end_sweep() {
-  const std::int64_t after_ms = core_.config.reclaim_after_ms;
-  const auto rest_ms = std::min((core_.now.mono_ms - sweep_->began_ms) * kRestPerSweep, after_ms);
-  next_ms_ = core_.now.mono_ms + std::max({std::int64_t{1}, after_ms / kSweepsPerTime, rest_ms});
+  const std::int64_t after_ms = run_.config.reclaim_after_ms;
+  const auto rest_ms = std::min((run_.now.mono_ms - sweep_->began_ms) * kRestPerSweep, after_ms);
+  next_ms_ = run_.now.mono_ms + std::max({std::int64_t{1}, after_ms / kSweepsPerTime, rest_ms});
   kept_ = std::move(sweep_->kept);
   sweep_.reset();
   ++sweeps_;
   syncs_ = true;
-  core_.after_sync(core_.new_id(), [this] { syncs_ = false; });
+  effects_.after_sync(run_.new_id(), [this] { syncs_ = false; });
 }
 
 }  // namespace kinfs::cluster

@@ -1,12 +1,12 @@
 // Keeps the store's list of references (TreeRef) up to date: the trees of blocks that versions name, and so need.
 //
-// A host that saves a row saves references to its trees in the same batch (Core::save). A sweep over the list notices
-// from time to time that a row names a tree no more, and marks the reference. A later sweep drops it, reclaim_after_ms
-// after that: a program may have opened the file before, and write on top of the content that it read. So each member
-// has a reference to every tree that one of its versions names, or has named not long ago. The store is synced between
-// the two sweeps, so that no power cut brings the version back without its reference. A reference stays for longer
-// while another member may need it (contacts.h). There are no sweeps while no large file changes and nothing runs
-// out.
+// A host that saves a row saves references to its trees in the same batch (Effects::save). A sweep over the list
+// notices from time to time that a row names a tree no more, and marks the reference. A later sweep drops it,
+// reclaim_after_ms after that: a program may have opened the file before, and write on top of the content that it read.
+// So each member has a reference to every tree that one of its versions names, or has named not long ago. The store is
+// synced between the two sweeps, so that no power cut brings the version back without its reference. A reference stays
+// for longer while another member may need it (contacts.h). There are no sweeps while no large file changes and nothing
+// runs out.
 //
 // A file is *settled* if a sweep has found all of its references in use, and no save has touched them since. Sweeps
 // pass over settled files. After a start without an UpkeepState, the first sweep reads all references.
@@ -22,7 +22,7 @@
 #include <optional>
 #include <set>
 
-#include "cluster/core/core.h"
+#include "cluster/core/network/network.h"
 #include "cluster/core/upkeep/contacts.h"
 
 namespace kinfs::cluster {
@@ -38,7 +38,7 @@ std::optional<std::set<Digest256>> blocks_in_use(const Reader& store, const Bloc
 /// As Reader::tree_refs, for the references of `files`, which are named by tree_ref_prefix().
 Result<TreeRefPage> refs_of_files(const Reader& store, const ChangedFiles& files, ByteView after, std::size_t limit);
 
-class TreeRefs {
+class TreeRefs : Uses<Run, OwnDisk, Effects, Network> {
  public:
   /// The members for which the last sweep found references.
   struct Kept {
@@ -46,7 +46,7 @@ class TreeRefs {
     std::set<NodeId> named;     // that an inventory has named for the member, or that the member has named
   };
 
-  TreeRefs(Core& core, const Contacts& contacts) : core_(core), contacts_(contacts) {}
+  TreeRefs(Uses shared, const Contacts& contacts) : Uses(shared), contacts_(contacts) {}
   /// See Node::resume() and Node::upkeep_state().
   void resume(const UpkeepState& state);
   void add_to(UpkeepState& state) const;
@@ -97,13 +97,12 @@ class TreeRefs {
   void sweep(TreeRef ref, Batch& batch);
   void end_sweep();
 
-  Core& core_;
   const Contacts& contacts_;
-  ChangedFiles& unswept_ = core_.unswept_files(this);
+  ChangedFiles& unswept_ = disk_.changes.unswept_files(this);
   std::optional<Sweep> sweep_;
   bool syncs_ = false;       // the rows that the last sweep read are on their way to the disk
   bool is_wanted_ = true;    // a sweep, even if no row has changed
-  std::uint64_t saves_ = 0;  // Core::tree_saves when the last sweep began
+  std::uint64_t saves_ = 0;  // ChangeLog::tree_saves when the last sweep began
   ContactBook swept_book_;   // the contacts at that time
   std::uint64_t sweeps_ = 0;
   std::uint32_t needs_stamp_ = 1;

@@ -143,7 +143,7 @@ CopyWord CopyService::word() const {
     if (flawed.size() < CopyWord::kMostNamed) flawed.insert(key.file_id);
   }
   out.damaged.assign(flawed.begin(), flawed.end());
-  out.has_blocks = flawed.size() < CopyWord::kMostNamed && missed->size() < cluster::Node::kMostMissed;
+  out.has_blocks = flawed.size() < CopyWord::kMostNamed && missed->size() < cluster::kMostMissed;
   return out;
 }
 

@@ -212,7 +212,7 @@ void UseKeeper::plan(const cluster::RoomView& room) {
   const auto budget = (room.bytes - std::min(room.bytes, room.pinned_bytes)) / 10 * 9;
   std::uint64_t taken_bytes = 0;
   std::set<BlockTree> taken;
-  cluster::Node::FileRanks ranks;
+  cluster::FileRanks ranks;
   std::vector<LargeFile> missing;
   const auto take = [&](const Known& known, std::uint64_t limit) {
     for (const auto& file : known.files) {

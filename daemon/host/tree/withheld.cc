@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <set>
 
-#include "cluster/core/core.h"
+#include "cluster/core/backlog/withholding.h"
 #include "daemon/base/status.h"
 #include "daemon/host/copies/file_paths.h"
 #include "fs/format/links.h"
