@@ -66,9 +66,17 @@ ADAPTERS = {  # start of an include -> the files that may
     "gnutls/": {"daemon/serve/http/tls.cc"},
     "microhttpd.h": {"daemon/serve/http/server.cc"},
     "curl/": {"cluster/client/library/transport.cc"},
-    "git2": {"fs/settle/text.cc", "daemon/cli/files/git_index.cc"},
+    "git2": {"fs/settle/text.cc", "daemon/cli/ignore/git_index.cc"},
     "systemd/": {"daemon/serve/notify.cc", "daemon/cli/desktop/notices.cc"},
     "crypto++/": {"storage/base/bytes.cc"},
+}
+
+# The folders of daemon/cli, lowest first -> the earlier ones that they may use, besides common.
+CLI_FOLDERS = {
+    "common": "", "tree": "", "watch": "tree", "ignore": "tree", "local": "tree ignore", "pins": "local",
+    "conflicts": "tree ignore", "history": "tree local", "import": "tree ignore local pins",
+    "export": "tree local import", "setup": "", "state": "", "kv": "", "lab": "", "help": "",
+    "backup": "tree local setup kv", "desktop": "tree conflicts setup",
 }
 
 # Parts of a folder -> the parts whose headers they may include. Between folders, the build holds the order.
@@ -92,12 +100,11 @@ PARTS = {
     "daemon/join": {"daemon/join", "daemon/base"},
     "daemon/find": {"daemon/find", "daemon/host", "daemon/base"},
     "daemon/serve": {"daemon/serve", "daemon/find", "daemon/host", "daemon/join", "daemon/base"},
-    **{f"daemon/cli/{subject}": {f"daemon/cli/{subject}", "daemon/cli/common", "daemon/join", "daemon/base"}
-       for subject in ("common", "setup", "state", "files", "kv", "lab", "help")},
-    "daemon/cli/backup": {f"daemon/cli/{part}" for part in ("backup", "common", "setup", "files", "kv")} |
-    {"daemon/base"},
-    "daemon/cli/desktop": {f"daemon/cli/{part}" for part in ("desktop", "common", "setup", "files")} | {"daemon/base"},
-    "daemon/web": {"daemon/web", "daemon/cli/common", "daemon/cli/files", "daemon/cli/desktop", "daemon/base"},
+    **{f"daemon/cli/{folder}": {f"daemon/cli/{part}" for part in (folder, "common", *uses.split())
+                                if part in list(CLI_FOLDERS)[:at + 1]} | {"daemon/join", "daemon/base"}
+       for at, (folder, uses) in enumerate(CLI_FOLDERS.items())},
+    "daemon/web": {"daemon/web", "daemon/base"} | {f"daemon/cli/{part}" for part in (
+        "common", "tree", "watch", "ignore", "local", "pins", "conflicts", "history", "desktop")},
     "cluster/client": set(),
     "cluster/core": {"cluster/core"},
     "cluster/wire": {"cluster/wire", "cluster/core"},
@@ -267,6 +274,8 @@ def part_of(path: str) -> str:
 def check_parts(tree):
     for path, text in tree.text.items():
         part = part_of(path)
+        if re.match(r"daemon/cli/\w+/", path) and part not in PARTS:
+            tree.report(path, 0, "part", "its folder has no place in CLI_FOLDERS of tests/tidy.py: give it one")
         for number, header in includes(text) if path.endswith(CXX) and part in PARTS else []:
             other = part_of(header)
             ordered = ("fs/", "cluster/") if part.startswith(("fs/", "cluster/")) else part.split("/")[0] + "/"
@@ -476,6 +485,8 @@ CLEAN = {
     "cluster/core/all.cc": '#include "cluster/core/all.h"\n',
     "cluster/core/all.h": '#include "cluster/core/rows/put.h"\n',
     "cluster/core/upkeep/u.cc": '#include "cluster/core/members/peers.h"\n',
+    "daemon/CMakeLists.txt": "add_library(d cli/local/l.cc cli/other/l.cc)\n",
+    "daemon/cli/local/l.cc": '#include "daemon/cli/tree/open_path.h"\n',
     "tests/e2e/CMakeLists.txt": "add_test(NAME t COMMAND t.py)\n",
     "tests/e2e/t.py": "def untar():\n    return 1\n",
     "man/kinfs.7": f".Dd today\n.Fn f\n.Pa storage/a.cc\n.Pa {INSTALLED}man/internals/a.md\n",
@@ -516,6 +527,8 @@ PLANTS = [  # rule, path, text added (or a function of the old text)
     ("adapter", "storage/a.cc", "#include <zmq.hpp>\n"),
     ("adapter", "storage/a.cc", "#include <fuse3/fuse_lowlevel.h>\n"),
     ("adapter", "storage/a.cc", "#include <cryptopp/sha.h>\n"),
+    ("part", "daemon/cli/local/l.cc", '#include "daemon/cli/import/import.h"\n'),
+    ("part", "daemon/cli/other/l.cc", "int l;\n"),
     ("part", "fs/format/k.cc", '#include "fs/files/lookup.h"\n'),
     ("part", "fs/format/k.cc", '#include "cluster/core/node.h"\n'),
     ("part", "cluster/core/upkeep/u.cc", '#include "cluster/core/rows/put.h"\n'),

@@ -5,7 +5,7 @@
 
 #include "daemon/cli/common/ancestor.h"
 #include "daemon/cli/common/conflict_stamp.h"
-#include "daemon/cli/files/siblings.h"
+#include "daemon/cli/conflicts/siblings.h"
 #include "fs/settle/finder.h"
 
 namespace kinfs::daemon {

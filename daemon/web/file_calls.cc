@@ -5,7 +5,7 @@
 
 #include "daemon/base/numbers.h"
 #include "daemon/cli/common/copy_counts.h"
-#include "daemon/cli/files/local_calls.h"
+#include "daemon/cli/local/local_calls.h"
 #include "daemon/web/history_calls.h"
 #include "fs/merge/lock_files.h"
 

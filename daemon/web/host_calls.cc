@@ -1,7 +1,7 @@
 #include "daemon/web/host_calls.h"
 
 #include "daemon/cli/common/evictions.h"
-#include "daemon/cli/files/pin.h"
+#include "daemon/cli/pins/pin.h"
 
 namespace kinfs::daemon {
 

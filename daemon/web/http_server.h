@@ -12,7 +12,7 @@
 #include <memory>
 #include <string>
 
-#include "daemon/cli/files/open_path.h"
+#include "daemon/cli/tree/open_path.h"
 
 namespace kinfs::daemon {
 

@@ -7,7 +7,7 @@
 #include <array>
 
 #include "daemon/cli/common/mounts.h"
-#include "daemon/cli/files/file_copy.h"
+#include "daemon/cli/tree/file_copy.h"
 
 namespace kinfs::daemon {
 namespace {

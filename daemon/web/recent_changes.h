@@ -5,7 +5,7 @@
 #include <mutex>
 #include <thread>
 
-#include "daemon/cli/files/tree_watch.h"
+#include "daemon/cli/watch/tree_watch.h"
 #include "daemon/web/shown_tree.h"
 
 namespace kinfs::daemon {

@@ -5,9 +5,9 @@
 
 #include <mutex>
 
-#include "daemon/cli/files/file_copy.h"
-#include "daemon/cli/files/ignored_copy.h"
-#include "daemon/cli/files/restore.h"
+#include "daemon/cli/history/restore.h"
+#include "daemon/cli/ignore/ignored_copy.h"
+#include "daemon/cli/tree/file_copy.h"
 #include "fs/past/times.h"
 
 namespace kinfs::daemon {

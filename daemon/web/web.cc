@@ -8,7 +8,7 @@
 
 #include "daemon/cli/common/mounts.h"
 #include "daemon/cli/desktop/notices.h"
-#include "daemon/cli/files/file_copy.h"
+#include "daemon/cli/tree/file_copy.h"
 #include "daemon/web/conflict_calls.h"
 #include "daemon/web/downloads.h"
 #include "daemon/web/file_calls.h"

@@ -18,7 +18,7 @@
 #include "daemon/cli/common/host_status.h"
 #include "daemon/cli/common/meter.h"
 #include "daemon/cli/common/process.h"
-#include "daemon/cli/files/ignored_files.h"
+#include "daemon/cli/local/ignored_files.h"
 #include "daemon/cli/setup/launcher.h"
 #include "storage/base/instance.h"
 #include "storage/base/whole_file.h"

@@ -10,8 +10,8 @@
 
 #include "daemon/cli/common/conflict_search.h"
 #include "daemon/cli/common/mounts.h"
-#include "daemon/cli/files/open_path.h"
 #include "daemon/cli/setup/folders.h"
+#include "daemon/cli/tree/open_path.h"
 #include "storage/base/user_paths.h"
 #include "storage/base/whole_file.h"
 

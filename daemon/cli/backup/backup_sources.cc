@@ -7,8 +7,8 @@
 #include "daemon/cli/common/mounts.h"
 #include "daemon/cli/common/user_mounts.h"
 #include "daemon/cli/common/volume_lookup.h"
-#include "daemon/cli/files/ignored_files.h"
-#include "daemon/cli/files/local_calls.h"
+#include "daemon/cli/local/ignored_files.h"
+#include "daemon/cli/local/local_calls.h"
 #include "daemon/cli/setup/folders.h"
 
 namespace kinfs::daemon {

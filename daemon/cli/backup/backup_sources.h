@@ -5,7 +5,7 @@
 #include <vector>
 
 #include "daemon/cli/common/session.h"
-#include "daemon/cli/files/open_path.h"
+#include "daemon/cli/tree/open_path.h"
 
 namespace kinfs::daemon {
 

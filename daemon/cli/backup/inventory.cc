@@ -7,7 +7,7 @@
 #include <unordered_set>
 
 #include "daemon/cli/common/process.h"
-#include "daemon/cli/files/open_path.h"
+#include "daemon/cli/tree/open_path.h"
 
 namespace kinfs::daemon {
 namespace {

@@ -13,8 +13,8 @@
 #include "daemon/cli/common/process.h"
 #include "daemon/cli/desktop/notices.h"
 #include "daemon/cli/desktop/troubles.h"
-#include "daemon/cli/files/open_path.h"
 #include "daemon/cli/setup/folders.h"
+#include "daemon/cli/tree/open_path.h"
 #include "storage/base/user_paths.h"
 #include "storage/base/whole_file.h"
 

@@ -7,7 +7,7 @@
 #include "daemon/cli/common/copy_counts.h"
 #include "daemon/cli/common/history_notices.h"
 #include "daemon/cli/common/mounts.h"
-#include "daemon/cli/files/siblings.h"
+#include "daemon/cli/conflicts/siblings.h"
 #include "fs/merge/lock_files.h"
 
 namespace kinfs::daemon {

@@ -1,5 +1,5 @@
 // The single files that an ignore file of Syncthing names.
-#include "daemon/cli/files/ignore_file.h"
+#include "daemon/cli/ignore/ignore_file.h"
 
 #include <fmt/format.h>
 #include <gtest/gtest.h>

@@ -1,0 +1,15 @@
+// Keeps git from adding the copy of a file that it ignores. No pattern can tell a name such as `.env (laptop)` from one
+// that a person has chosen, so each such copy gets a line of its own in info/exclude.
+#pragma once
+
+#include <string>
+
+#include "daemon/cli/tree/open_path.h"
+
+namespace kinfs::daemon {
+
+/// Call it before `copy` gets its name in `folder`, beside `name`. Does nothing unless git ignores `name` and would add
+/// `copy`. Root writes with the rights of the repository's owner. Fails with kRefused if the line cannot be written.
+Result<void> ignore_copy_too(const OpenPath& folder, const std::string& name, const std::string& copy, bool is_folder);
+
+}  // namespace kinfs::daemon
