@@ -17,7 +17,8 @@ add_library(kinfs_fs STATIC format/entry.cc format/file_time.cc format/keys.cc f
 target_sources(kinfs_fs PRIVATE format/local_rules.cc files/local_folders.cc local/routing_client.cc
                mount/id_map.cc mount/kept_ids.cc)
 target_include_directories(kinfs_fs PUBLIC ${fs_ROOT})
-target_link_libraries(kinfs_fs PUBLIC kinfs_client PRIVATE spdlog::spdlog)
+pkg_check_modules(MOUNT REQUIRED IMPORTED_TARGET mount)
+target_link_libraries(kinfs_fs PUBLIC kinfs_client PRIVATE spdlog::spdlog PkgConfig::MOUNT)
 target_sources(kinfs_fs PRIVATE format/openings.cc content/block_edits.cc)
 kinfs_proto(kinfs_fs fs/format format)
 

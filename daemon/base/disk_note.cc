@@ -3,7 +3,6 @@
 #include <fcntl.h>
 #include <fmt/format.h>
 #include <linux/magic.h>
-#include <mntent.h>
 #include <sys/stat.h>
 #include <sys/statfs.h>
 #include <sys/statvfs.h>
@@ -14,6 +13,7 @@
 #include <cerrno>
 #include <filesystem>
 
+#include "fs/mount/mount_table.h"
 #include "storage/base/whole_file.h"
 #include "storage/disk/data_directory.h"
 
@@ -77,20 +77,14 @@ std::string empty_disk_advice(const Config& config) {
 
 /// Whether /etc/fstab names a file system for this path that is not mounted.
 bool awaits_disk(const std::string& path) {
-  FILE* table = ::setmntent("/etc/fstab", "re");
-  if (table == nullptr) return false;
   std::error_code error;
   const auto place = std::filesystem::weakly_canonical(path, error) / "";
   const auto mounted = data_disk_at(path).mount_point;
-  std::array<char, 4096> buffer{};
-  bool out = false;
-  for (mntent entry{}; ::getmntent_r(table, &entry, buffer.data(), static_cast<int>(buffer.size())) != nullptr;) {
-    const auto point = (std::filesystem::path(entry.mnt_dir) / "").string();
-    const bool is_bound = ::hasmntopt(&entry, "bind") != nullptr;  // its device may be that of the folder above
-    out |= !is_bound && point.size() > mounted.size() && place.native().starts_with(point);
-  }
-  ::endmntent(table);
-  return out;
+  return std::ranges::any_of(fs::mounts_in(fs::kFstab), [&](const fs::Mounted& line) {
+    const auto point = (std::filesystem::path(line.directory) / "").string();
+    const bool is_bound = line.option("bind").has_value();  // its device may be that of the folder above
+    return !is_bound && point.size() > mounted.size() && place.native().starts_with(point);
+  });
 }
 
 /// Earlier releases wrote no note. But a host that has joined has had data, unless its setup is still going on. A host

@@ -15,7 +15,7 @@
 namespace kinfs::daemon {
 namespace {
 
-std::string mount_of(const ShownTree& tree) { return mount_above(tree.top).value_or(Mount{}).directory; }
+std::string mount_of(const ShownTree& tree) { return mount_above(tree.top).value_or(fs::Mounted{}).directory; }
 
 void add_mounted_volumes(const std::vector<ShownTree>& trees, Json& out) {
   std::string stamps;

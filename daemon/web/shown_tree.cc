@@ -44,7 +44,7 @@ std::string ShownTree::for_page(const std::string& whole) const {
 
 std::vector<ShownTree> with_other_volumes(const ShownTree& first) {
   std::vector out{first};
-  if (const auto mount = mount_at(first.top); !mount || !is_kinfs(*mount)) return out;
+  if (!has_kinfs_at(first.top)) return out;
   auto session = Session::through_mount(first.top);
   for (const auto& [volume, top] : volumes_to_search(session).value_or(std::map<std::string, std::string>())) {
     if (top != first.top) out.push_back({top, volume});
@@ -53,7 +53,7 @@ std::vector<ShownTree> with_other_volumes(const ShownTree& first) {
 }
 
 std::string socket_of(const ShownTree& tree) {
-  return socket_of_mount(mount_above(tree.top).value_or(Mount{tree.top, ""}).directory, "");
+  return socket_of_mount(mount_above(tree.top).value_or(fs::Mounted{.directory = tree.top}).directory, "");
 }
 
 Result<std::string> ShownTree::live(const WebRequest& request) const {

@@ -19,7 +19,7 @@ constexpr std::int64_t kBackupMountMs = 60'000;
 /// A bind mount may show only a folder of its volume.
 bool is_top_of_volume(const OpenPath& folder) {
   const auto st = folder.status();
-  return st && st->st_ino == fs::kRootNode && is_kinfs(mount_at(folder.path()).value_or(Mount{}));
+  return st && st->st_ino == fs::kRootNode && has_kinfs_at(folder.path());
 }
 
 /// Returns an open mount of each volume that has one outside of `mounts_folder`.
@@ -59,7 +59,7 @@ BackupSources::~BackupSources() {
 Result<std::string> BackupSources::mount_for_backup(const std::string& volume, const std::string& socket,
                                                     const std::string& host) {
   auto directory = mounts_folder_ + "/" + volume;
-  if (mount_at(directory)) (void)unmount(directory, /*detach=*/true);  // a backup that was killed has left it
+  if (fs::mounted_at(directory)) (void)unmount(directory, /*detach=*/true);  // a backup that was killed has left it
   auto helper = make_folders(directory, 0700).and_then([] { return find_program("mount.kinfs"); });
   if (!helper) return helper;
   own_mounts_.push_back(directory);

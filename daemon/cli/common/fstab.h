@@ -4,11 +4,12 @@
 #include <map>
 #include <string>
 
+#include "fs/mount/mount_table.h"
 #include "storage/base/result.h"
 
 namespace kinfs::daemon {
 
-inline constexpr const char* kFstab = "/etc/fstab";
+using fs::kFstab;
 
 struct FstabMount {
   std::string volume;

@@ -105,7 +105,7 @@ UserMounts mounts_beside_fstab(const std::string& socket) {
     const auto& mount = one.second;
     if (mount.is_own) return false;
     return !mount.is_wanted || fstab_decides(socket, mount.volume, one.first) ||
-           (!mount_at(one.first) && mounted_volumes(socket).contains(mount.volume));
+           (!fs::mounted_at(one.first) && mounted_volumes(socket).contains(mount.volume));
   });
   return out;
 }

@@ -2,7 +2,6 @@
 
 #include <dirent.h>
 #include <fmt/format.h>
-#include <mntent.h>
 #include <signal.h>
 #include <sys/mount.h>
 #include <sys/stat.h>
@@ -12,7 +11,6 @@
 #include <algorithm>
 #include <cerrno>
 #include <charconv>
-#include <climits>
 #include <cstdio>
 #include <cstring>
 #include <filesystem>
@@ -88,30 +86,9 @@ bool MountProcess::names(const std::string& directory) const {
   return std::find(arguments.begin() + 1, arguments.end(), directory) != arguments.end();
 }
 
-std::vector<Mount> mounts() {
-  std::vector<Mount> out;
-  FILE* table = ::setmntent("/proc/self/mounts", "re");
-  if (table == nullptr) return out;
-  // A path has up to 4095 bytes, and each may be escaped as four characters.
-  std::vector<char> buffer(std::size_t{8} * PATH_MAX);
-  struct mntent entry {};
-  while (::getmntent_r(table, &entry, buffer.data(), static_cast<int>(buffer.size())) != nullptr) {
-    out.push_back({entry.mnt_dir, entry.mnt_type});
-  }
-  ::endmntent(table);
-  return out;
-}
-
-std::optional<Mount> mount_at(const std::string& directory) {
-  const auto all = mounts();
-  const auto found = std::find_if(all.rbegin(), all.rend(), [&](const auto& m) { return m.directory == directory; });
-  if (found == all.rend()) return std::nullopt;
-  return *found;
-}
-
-std::optional<Mount> mount_above(const std::string& path) {
-  std::optional<Mount> best;
-  for (auto& m : mounts()) {
+std::optional<fs::Mounted> mount_above(const std::string& path) {
+  std::optional<fs::Mounted> best;
+  for (auto& m : fs::mount_table()) {
     const bool within = path == m.directory || m.directory == "/" || path.rfind(m.directory + "/", 0) == 0;
     if (within && (!best || m.directory.size() >= best->directory.size())) best = std::move(m);
   }
@@ -119,7 +96,7 @@ std::optional<Mount> mount_above(const std::string& path) {
   return best;
 }
 
-bool is_kinfs(const Mount& mount) { return mount.type == kinfs::fs::kMountType; }
+bool has_kinfs_at(const std::string& directory) { return is_kinfs(fs::mounted_at(directory).value_or(fs::Mounted{})); }
 
 std::vector<MountProcess> mount_processes() {
   std::vector<MountProcess> out;
@@ -190,7 +167,7 @@ ProcessId mount_process_in(const std::string& pid_file) {
 std::vector<std::string> mounted_through(const std::string& socket) {
   std::vector<std::string> out;
   const auto processes = mount_processes();
-  const auto all = mounts();
+  const auto all = fs::mount_table();
   const auto uses_socket = [&](const MountProcess& p) {
     const auto option = p.options.find("socket");
     return is_same_socket(p.process.pid, option == p.options.end() ? unnamed_socket_of(p.process.pid) : option->second,
@@ -199,7 +176,8 @@ std::vector<std::string> mounted_through(const std::string& socket) {
   // A process whose argument is a relative path, or one with links, matches no mount by name. It may serve any
   // mount that no other process names.
   const bool serves_any = std::any_of(processes.begin(), processes.end(), [&](const MountProcess& p) {
-    return uses_socket(p) && std::none_of(all.begin(), all.end(), [&](const Mount& m) { return p.names(m.directory); });
+    return uses_socket(p) &&
+           std::none_of(all.begin(), all.end(), [&](const fs::Mounted& m) { return p.names(m.directory); });
   });
   for (const auto& mount : all) {
     if (!is_kinfs(mount)) continue;
@@ -244,7 +222,7 @@ Result<void> unmount(const std::string& directory, bool detach) {
     std::string words;
     auto code = run_program(argv, 30'000, &words);
     if (code && *code == 0) return {};
-    if (mount_at(directory)) errno = code && *code != 127 ? EBUSY : EPERM;
+    if (fs::mounted_at(directory)) errno = code && *code != 127 ? EBUSY : EPERM;
   }
   if (errno == EBUSY) {
     return fail(Errc::kBusy, fmt::format("{} is in use: close its files, and `cd` out of it in every shell "

@@ -18,17 +18,10 @@ inline constexpr const char* kImportSuffix = ".kinfs-import";
 /// The record of its progress lies there too.
 inline constexpr const char* kImportRecordSuffix = ".kinfs-import.log";
 
-struct Mount {
-  std::string directory;
-  std::string type;  // fuse.kinfs
-};
-/// Returns the mounts in /proc/self/mounts, in that order. Never touches the mounted directories.
-std::vector<Mount> mounts();
-/// Returns the topmost mount exactly at `directory`.
-std::optional<Mount> mount_at(const std::string& directory);
 /// Returns the innermost kinfs mount that may contain `path`. Compares names only, and does not touch the mount.
-std::optional<Mount> mount_above(const std::string& path);
-bool is_kinfs(const Mount& mount);
+std::optional<fs::Mounted> mount_above(const std::string& path);
+/// Whether the topmost mount exactly at `directory` is one of kinfs.
+bool has_kinfs_at(const std::string& directory);
 /// A process mount.kinfs, from /proc.
 struct MountProcess {
   ProcessId process;

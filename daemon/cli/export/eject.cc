@@ -27,8 +27,8 @@ Result<void> check_eject_target(const EjectOptions& options) {
   const bool is_in_place = to == options.directory;
   if (mount_above(std::filesystem::path(to).parent_path()))
     return stays(to, "lies in a mount of kinfs; name a folder outside with --to");
-  const auto is_there = [&](const Mount& one) { return one.directory == to && one.type != "autofs"; };
-  if (std::ranges::count_if(mounts(), is_there) > (is_in_place ? 1 : 0))
+  const auto is_there = [&](const fs::Mounted& one) { return one.directory == to && one.type != "autofs"; };
+  if (std::ranges::count_if(fs::mount_table(), is_there) > (is_in_place ? 1 : 0))
     return stays(to, "is the top of a disk; name a new folder with --to");
   std::error_code error;
   const auto st = std::filesystem::symlink_status(to, error);
@@ -186,7 +186,7 @@ int eject(EjectOptions options) {
   options.to = options.to.empty() ? options.directory : absolute_path(options.to);
   if (::chdir("/") != 0) return give_up(failure_at("enter", "/").value());
   auto mount = OpenPath::folder(options.directory);  // comes first, because it starts an automount
-  if (const auto begun = options.to + kEjectSuffix; !mount_at(options.directory) && path_exists(begun)) {
+  if (const auto begun = options.to + kEjectSuffix; !fs::mounted_at(options.directory) && path_exists(begun)) {
     complain(fmt::format("an earlier run has left {}; mount the directory again, and the same command continues",
                          printable(begun)));
   }

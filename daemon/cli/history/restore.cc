@@ -235,7 +235,7 @@ Result<settle::Restoring> restore_plan(const RestoreOptions& options, const Past
   call.set_is_exact(options.is_exact);
   call.set_is_for_copy(!options.to.empty());
   call.set_only_plans(options.dry_run || call.is_for_copy());
-  for (const auto& mount : mounts()) {
+  for (const auto& mount : fs::mount_table()) {
     if (mount.directory.starts_with(path.mount.string() + "/"))
       call.add_spared(Path(mount.directory).lexically_relative(path.mount));
   }

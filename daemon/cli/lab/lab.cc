@@ -123,7 +123,7 @@ Result<void> take_down(LabState& lab) {
   std::string left;
   // End all mounts first, while the daemons can still take what they publish.
   for (auto& host : lab.hosts) {
-    if (mount_at(host.mountpoint)) (void)unmount(host.mountpoint, /*detach=*/false);
+    if (fs::mounted_at(host.mountpoint)) (void)unmount(host.mountpoint, /*detach=*/false);
   }
   for (auto& host : lab.hosts) {
     if (auto ended = end_host(host); !ended) left += ended.error().text;

@@ -40,10 +40,10 @@ bool kill_mount_processes(const LabHost& host) {
 
 /// Detaches everything mounted at the host's mountpoint. Returns whether the mountpoint is free.
 bool clear_mountpoint(const LabHost& host) {
-  for (int i = 0; i < 8 && mount_at(host.mountpoint); ++i) {
+  for (int i = 0; i < 8 && fs::mounted_at(host.mountpoint); ++i) {
     if (!unmount(host.mountpoint, /*detach=*/true)) return false;
   }
-  return !mount_at(host.mountpoint);
+  return !fs::mounted_at(host.mountpoint);
 }
 
 /// Returns the daemon's status; null when it does not answer.
@@ -168,7 +168,7 @@ Result<void> start_mount(LabState& lab, LabHost& host) {
   if (host.mount.pid == 0) {
     return fail_with_log(Errc::kInternal, fmt::format("mount.kinfs wrote no process number to {}", pid_file), log);
   }
-  if (mount_at(host.mountpoint) && mount_answers(host.mountpoint, kLabTimeoutMs)) return {};
+  if (fs::mounted_at(host.mountpoint) && mount_answers(host.mountpoint, kLabTimeoutMs)) return {};
   if (interrupted()) return fail(Errc::kCancelled, "interrupted");
   return fail_with_log(Errc::kInternal, fmt::format("{} does not answer", host.mountpoint), log);
 }
@@ -227,7 +227,7 @@ Result<void> kill_mount(LabState& lab, LabHost& host) {
 
 Result<void> end_host(LabHost& host) {
   std::string left;
-  if (mount_at(host.mountpoint) && !unmount(host.mountpoint, /*detach=*/false) && !clear_mountpoint(host)) {
+  if (fs::mounted_at(host.mountpoint) && !unmount(host.mountpoint, /*detach=*/false) && !clear_mountpoint(host)) {
     left += fmt::format("{} cannot be unmounted; ", host.mountpoint);
   }
   // An unmounted process ends by itself once its last file is closed.

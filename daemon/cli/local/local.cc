@@ -26,7 +26,7 @@ namespace {
 
 /// Call it for a local folder.
 void note_if_trash(const std::filesystem::path& path) {
-  if (!fs::is_trash_name(path.filename().native()) || !mount_at(path.parent_path())) return;
+  if (!fs::is_trash_name(path.filename().native()) || !fs::mounted_at(path.parent_path())) return;
   complain(
       fmt::format("note: no shared file can be moved to the trash while it is local; to share it, run: kinfs "
                   "local --undo {}",
@@ -355,7 +355,7 @@ Result<int> SideChange::run() const {
 }
 
 int change_side(const std::filesystem::path& path, bool to_local) {
-  if (mount_at(path))
+  if (fs::mounted_at(path))
     return give_up(
         {Errc::kRefused, fmt::format("{} is the top of a mount; name a folder in it", printable(path.native()))});
   const auto parent = OpenPath::folder(path.parent_path());

@@ -47,7 +47,7 @@ int at_path_or_mounts(const std::optional<std::string>& path, const std::functio
   }
   if (const auto here = mount_above(absolute_path("."))) return run(here->directory);
   std::optional<int> code;
-  for (const auto& one : mounts()) {
+  for (const auto& one : fs::mount_table()) {
     if (is_kinfs(one)) code = std::max(code.value_or(kExitDone), run(one.directory));
   }
   return code ? *code : give_up({Errc::kRefused, "kinfs is not mounted on this host; mount it first"});

@@ -88,7 +88,7 @@ std::optional<PlacedRule> nearest_file_rule(const std::filesystem::path& path, S
       one.judge_file(path.lexically_relative(folder).native(), NodeId{about.own_host()}, &ruling);
       if (ruling.holds()) return PlacedRule{rule.pattern(), folder};
     }
-    if (mount_at(folder) || folder == folder.parent_path()) return std::nullopt;
+    if (fs::mounted_at(folder) || folder == folder.parent_path()) return std::nullopt;
   }
 }
 
@@ -105,7 +105,7 @@ void note_tracked_files(const OpenPath& folder, const std::vector<std::string>& 
                       "`git rm --cached {0}`, or end the rule",
                       pasteable(path)));
     }
-    if (mount_at(top) || top == top.parent_path()) return;
+    if (fs::mounted_at(top) || top == top.parent_path()) return;
   }
 }
 
@@ -133,7 +133,7 @@ Result<int> share_one_file(const OpenPath& folder, const std::filesystem::path& 
 }
 
 Result<int> change_one_file(const std::filesystem::path& path, bool undo) {
-  if (mount_at(path))
+  if (fs::mounted_at(path))
     return fail(Errc::kRefused,
                 printable(path.native()) + " is the top of a mount; name a file, or add --name PATTERN");
   auto folder = OpenPath::folder(path.parent_path());

@@ -45,7 +45,7 @@ class PlanMount {
 };
 
 void PlanMount::take_off() const {
-  if (const auto there = mount_at(path_); there && is_kinfs(*there)) (void)unmount(path_, /*detach=*/true);
+  if (has_kinfs_at(path_)) (void)unmount(path_, /*detach=*/true);
   if (const Descriptor folder(::open(folder_.c_str(), O_PATH | O_NOFOLLOW | O_CLOEXEC)); folder)
     ::unlinkat(folder.get(), "mount", AT_REMOVEDIR);
   ::rmdir(folder_.c_str());

@@ -66,7 +66,7 @@ std::string tell_systemd(const std::vector<std::string>& command) {
 }
 
 void stop_automount(const std::string& directory) {
-  if (mount_at(directory).value_or(Mount{}).type != "autofs") return;
+  if (fs::mounted_at(directory).value_or(fs::Mounted{}).type != "autofs") return;
   const auto unit = tell_systemd({"/usr/bin/systemd-escape", "--path", "--suffix=automount", directory});
   tell_systemd({"/usr/bin/systemctl", "stop", unit});
 }

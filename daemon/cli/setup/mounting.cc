@@ -48,7 +48,7 @@ std::string client_of(const Json& node, const std::string& directory) {
 }
 
 Result<void> check_mountpoint(const std::string& directory) {
-  if (auto there = mount_at(directory); there && is_kinfs(*there)) {
+  if (has_kinfs_at(directory)) {
     return fail(Errc::kExists,
                 fmt::format("kinfs is mounted at {} already; unmount it with `kinfs umount {}`", directory, directory));
   }
@@ -67,11 +67,11 @@ Result<void> check_mountpoint(const std::string& directory) {
 Result<bool> prepare_mountpoint(const MountOptions& options, const std::string& socket, const std::string& directory) {
   const auto known = user_mounts(socket)[directory];
   const bool is_known = known.volume == options.volume;
-  if ((options.keeps || (is_known && known.is_own)) && !mount_at(directory)) {
+  if ((options.keeps || (is_known && known.is_own)) && !fs::mounted_at(directory)) {
     if (auto made = make_folders(directory, 0755); !made) return pass(std::move(made));
   }
   if (auto good = check_mountpoint(directory); !good) return pass(std::move(good));
-  if (mount_at(directory)) return false;  // looking into an automount would start it
+  if (fs::mounted_at(directory)) return false;  // looking into an automount would start it
   const bool is_closed = kinfs::fs::is_closed_mount_point(socket, directory);
   const bool has_files = has_early_files(directory);
   if (!is_known && !is_closed) return false;
@@ -84,7 +84,8 @@ Result<bool> prepare_mountpoint(const MountOptions& options, const std::string& 
 }
 
 bool has_foreign_files(const std::string& socket, const std::string& directory) {
-  return !mount_at(directory) && !kinfs::fs::is_closed_mount_point(socket, directory) && has_early_files(directory);
+  return !fs::mounted_at(directory) && !kinfs::fs::is_closed_mount_point(socket, directory) &&
+         has_early_files(directory);
 }
 
 /// Starts the daemon of this user's own host if `socket` is its socket, and no systemd is there to do it.
@@ -133,8 +134,6 @@ int mount_at_each_login(const MountOptions& options) {
   fmt::print("mounted at {}, now and at each login\n", printable(options.directory));
   return kExitDone;
 }
-
-bool has_kinfs_at(const std::string& directory) { return is_kinfs(mount_at(directory).value_or(Mount{})); }
 
 bool is_due(const std::string& socket, const std::string& volume, const std::string& directory) {
   return !fstab_decides(socket, volume, directory) &&

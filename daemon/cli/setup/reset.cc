@@ -78,7 +78,7 @@ Result<void> unmount_all(const Config& config) {
   const auto table = fs::mount_table();
   auto places = user_mounts(config.socket);
   for (auto it = table.rbegin(); it != table.rend(); ++it) {
-    if (it->type != fs::kMountType || !mount_at(it->directory)) continue;
+    if (it->type != fs::kMountType || !fs::mounted_at(it->directory)) continue;
     const auto note = fs::read_mount_note(*it);
     if (note ? absolute_path(note->socket) != absolute_path(config.socket)
              : std::ranges::count(served, it->directory) == 0)

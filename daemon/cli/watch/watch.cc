@@ -53,8 +53,8 @@ Result<std::string> path_to_watch(const std::optional<std::string>& given) {
   }
   if (const auto mount = mount_above(path)) return given ? path : mount->directory;
   if (given) return fail(Errc::kRefused, printable(path) + " is not in a mount of kinfs; name a file or folder in one");
-  auto all = mounts();
-  std::erase_if(all, [](const Mount& mount) { return !is_kinfs(mount); });
+  auto all = fs::mount_table();
+  std::erase_if(all, [](const fs::Mounted& mount) { return !is_kinfs(mount); });
   if (all.size() == 1) return all.front().directory;
   return fail(Errc::kRefused, all.empty() ? "kinfs is not mounted on this host; run: kinfs mount home DIR"
                                           : "kinfs is mounted at several places; name one: kinfs watch PATH");
@@ -96,7 +96,7 @@ class NewConflicts {
 class NewMassChanges {
  public:
   explicit NewMassChanges(std::string path)
-      : path_(std::move(path)), mount_(mount_above(path_).value_or(Mount{}).directory) {
+      : path_(std::move(path)), mount_(mount_above(path_).value_or(fs::Mounted{}).directory) {
     for (const auto& one : mass_notices(mount_)) known_[one.key] = {one.undo, one.undo};
   }
   void take_due(std::vector<TreeEvent>* events) {
@@ -166,8 +166,7 @@ bool report_event(const TreeEvent& event, const WatchOptions& options) {
 /// the mount namespace of a service.
 class MountWatch {
  public:
-  explicit MountWatch(const std::string& path)
-      : mount_(fs::mounted_at(mount_above(path).value_or(Mount{}).directory)) {}
+  explicit MountWatch(const std::string& path) : mount_(mount_above(path)) {}
   /// Returns a descriptor that has POLLPRI after each change of the mounts.
   int fd() const { return table_.get(); }
   Result<void> check() const {

@@ -105,10 +105,10 @@ TEST(RunProgram, CodeOutputAndTimeout) {
 }
 
 TEST(Mounts, ProcIsThereAndNotOurs) {
-  ASSERT_TRUE(mount_at("/proc"));
-  EXPECT_FALSE(is_kinfs(*mount_at("/proc")));
+  ASSERT_TRUE(fs::mounted_at("/proc"));
+  EXPECT_FALSE(is_kinfs(*fs::mounted_at("/proc")));
   EXPECT_FALSE(mount_above("/proc/self/status"));
-  EXPECT_FALSE(mount_at("/nonexistent"));
+  EXPECT_FALSE(fs::mounted_at("/nonexistent"));
   EXPECT_FALSE(mount_process_of("/nonexistent"));
   EXPECT_TRUE(mount_answers("/", 10'000));
   EXPECT_FALSE(mount_answers("/nonexistent", 10'000));
