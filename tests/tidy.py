@@ -29,10 +29,14 @@ SOURCE = CXX + (".proto", ".py", ".cmake", ".sh", ".json", ".toml", ".js", ".css
 # name -> (pattern in code, where it applies, what to use instead)
 EVERYWHERE = lambda path: path.endswith(CXX)
 IN_TESTS = lambda path: path.endswith(CXX) and path.startswith("tests/")
+# A mount lies below the commands, and starts two programs of the system by itself.
+START_PROGRAMS = ("tests/", "daemon/cli/common/process.cc", "fs/mount/connection.cc", "fs/mount/shutdown.cc")
 BANNED_CXX = {
     "sleep": (r"\b(sleep_for|sleep_until|usleep|nanosleep|sleep)\s*\(", IN_TESTS,
               "wait for a condition with a deadline"),
-    "system": (r"(?<![\w.>])(?:std::)?system\s*\(", EVERYWHERE, "posix_spawn or fork and execv, without a shell"),
+    "system": (r"(?<![\w.>])(?:std::)?system\s*\(", EVERYWHERE, "run_program()"),
+    "exec": (r"\b(f?exec[lv]p?e?|execveat|posix_spawnp?|popen)\s*\(", lambda path: not path.startswith(START_PROGRAMS),
+             "run_program() or start_program()"),
     "strcpy": (r"\b(strcpy|strcat|gets)\s*\(", EVERYWHERE, "std::string, or memcpy with a size"),
     "sprintf": (r"\bv?sprintf\s*\(", EVERYWHERE, "fmt::format"),
     "rand": (r"(?<![\w.>])(?:std::)?s?rand\s*\(", EVERYWHERE, "<random>, seeded by the caller"),
@@ -515,6 +519,8 @@ PLANTS = [  # rule, path, text added (or a function of the old text)
     ("trailing-space", "storage/a.cc", "int v; \n"),
     ("final-newline", "storage/a.cc", "int v;"),
     ("system", "storage/a.cc", 'int g() { return std::system("x"); }\n'),
+    ("exec", "daemon/cli/local/l.cc", 'void g() { ::execl("/bin/sh", "sh", nullptr); }\n'),
+    ("exec", "storage/a.cc", 'void g() { popen("x", "r"); }\n'),
     ("strcpy", "storage/a.cc", "void g(char* a) { strcpy(a, a); }\n"),
     ("sprintf", "storage/a.cc", 'void g(char* a) { sprintf(a, "x"); }\n'),
     ("rand", "storage/a.cc", "int g() { return rand(); }\n"),

@@ -9,6 +9,7 @@
 #include <unistd.h>
 
 #include <algorithm>
+#include <array>
 #include <atomic>
 #include <cerrno>
 #include <charconv>
@@ -19,20 +20,19 @@
 #include <sstream>
 
 #include "cluster/net/awake_clock.h"
+#include "storage/base/descriptor.h"
 
 namespace kinfs::daemon {
 namespace {
 
 std::atomic<bool> g_interrupted{false};
 
-int pidfd_open_of(pid_t pid) { return static_cast<int>(::syscall(SYS_pidfd_open, pid, 0)); }
+Descriptor pidfd_open_of(pid_t pid) { return Descriptor(static_cast<int>(::syscall(SYS_pidfd_open, pid, 0))); }
 
-/// Opens a pidfd of exactly this process; -1 when it is gone. An open pidfd never refers to another process.
-int handle_of(const ProcessId& process) {
-  const int fd = pidfd_open_of(process.pid);
-  if (fd >= 0 && process_of(process.pid) == process) return fd;
-  if (fd >= 0) ::close(fd);
-  return -1;
+/// Opens a pidfd of exactly this process; none when it is gone. An open pidfd never refers to another process.
+Descriptor handle_of(const ProcessId& process) {
+  auto handle = pidfd_open_of(process.pid);
+  return handle && runs(process) ? std::move(handle) : Descriptor();
 }
 
 std::vector<char*> pointers(const std::vector<std::string>& argv) {
@@ -42,8 +42,26 @@ std::vector<char*> pointers(const std::vector<std::string>& argv) {
   return out;
 }
 
-/// Returns the exit code that a shell would report for a wait status.
-int code_of(int status) { return WIFEXITED(status) ? WEXITSTATUS(status) : 128 + WTERMSIG(status); }
+/// `output` becomes the standard output and error, unless it is none. `folder` may be null.
+Result<pid_t> spawn(const std::vector<std::string>& argv, const ProgramTerms& terms, const Descriptor& output,
+                    const char* folder) {
+  auto args = pointers(argv);
+  auto variables = terms.environment ? pointers(*terms.environment) : std::vector<char*>();
+  (void)std::fflush(nullptr);
+  const pid_t child = ::fork();
+  if (child < 0) return fail(Errc::kIo, fmt::format("cannot start {}: {}", argv[0], std::strerror(errno)));
+  if (child > 0) return child;
+  detail::reset_signals();
+  if (terms.has_own_session) ::setsid();
+  if (!terms.shares_input) ::dup2(::open("/dev/null", O_RDONLY), STDIN_FILENO);
+  if (output) {
+    ::dup2(output.get(), STDOUT_FILENO);
+    ::dup2(output.get(), STDERR_FILENO);
+  }
+  if (folder == nullptr || ::chdir(folder) == 0)
+    ::execve(args[0], args.data(), variables.empty() ? environ : variables.data());
+  ::_exit(127);
+}
 
 }  // namespace
 
@@ -103,29 +121,23 @@ std::optional<ProcessId> process_of(pid_t pid) {
 bool runs(const ProcessId& process) { return process.pid > 0 && process_of(process.pid) == process; }
 
 bool signal_process(const ProcessId& process, int signal) {
-  if (process.pid <= 0) return false;
-  const int fd = handle_of(process);
-  if (fd < 0) return false;
-  const bool sent = ::syscall(SYS_pidfd_send_signal, fd, signal, nullptr, 0) == 0;
-  ::close(fd);
-  return sent;
+  const auto handle = handle_of(process);
+  return handle && ::syscall(SYS_pidfd_send_signal, handle.get(), signal, nullptr, 0) == 0;
 }
 
 bool wait_for_end(const ProcessId& process, std::int64_t timeout_ms) {
-  if (process.pid <= 0) return true;
-  const int fd = handle_of(process);
-  if (fd < 0) return true;
+  const auto handle = handle_of(process);
+  if (!handle) return true;
   const auto deadline = detail::mono_now_ms() + timeout_ms;
   bool ended = false;
   while (!ended) {
     const auto left = deadline - detail::mono_now_ms();
     if (left <= 0) break;
-    pollfd p{fd, POLLIN, 0};
+    pollfd p{handle.get(), POLLIN, 0};
     ended = ::poll(&p, 1, static_cast<int>(std::min<std::int64_t>(left, 200))) > 0;
     // Reap the process if it is a child of this one.
     if (ended) ::waitpid(process.pid, nullptr, WNOHANG);
   }
-  ::close(fd);
   return ended;
 }
 
@@ -171,46 +183,29 @@ Result<int> run_program(const std::vector<std::string>& argv, std::int64_t timeo
 }
 
 Result<int> run_program(const std::vector<std::string>& argv, const ProgramTerms& terms) {
-  const auto& output = terms.output;
-  int out[2] = {-1, -1};
-  if (output != nullptr && ::pipe2(out, O_CLOEXEC) != 0) {
+  std::array ends{-1, -1};
+  if (terms.output != nullptr && ::pipe2(ends.data(), O_CLOEXEC) != 0) {
     return fail(Errc::kIo, fmt::format("cannot make a pipe: {}", std::strerror(errno)));
   }
-  auto args = pointers(argv);
-  auto variables = terms.environment ? pointers(*terms.environment) : std::vector<char*>();
-  std::fflush(nullptr);
-  const pid_t child = ::fork();
-  if (child == 0) {
-    detail::reset_signals();
-    if (terms.has_own_session) ::setsid();
-    const int null = ::open("/dev/null", O_RDONLY);
-    ::dup2(null, STDIN_FILENO);
-    if (output != nullptr) {
-      ::dup2(out[1], STDOUT_FILENO);
-      ::dup2(out[1], STDERR_FILENO);
-    }
-    ::execve(args[0], args.data(), variables.empty() ? environ : variables.data());
-    ::_exit(127);
-  }
-  if (output != nullptr) ::close(out[1]);
-  if (child < 0) {
-    if (output != nullptr) ::close(out[0]);
-    return fail(Errc::kIo, fmt::format("cannot start {}: {}", argv[0], std::strerror(errno)));
-  }
-  const int handle = pidfd_open_of(child);
+  Descriptor from(ends[0]);
+  (void)::signal(SIGCHLD, SIG_DFL);  // if it is ignored, the exit code is lost
+  const auto started = spawn(argv, terms, Descriptor(ends[1]), nullptr);
+  if (!started) return tl::unexpected(started.error());
+  const pid_t child = *started;
+  const auto handle = pidfd_open_of(child);
   const auto deadline = terms.timeout_ms ? detail::mono_now_ms() + *terms.timeout_ms : INT64_MAX;
   bool ended = false, is_told = false;
   while (!ended && detail::mono_now_ms() < deadline && (terms.may_clean_up || !interrupted())) {
     if (interrupted() && !std::exchange(is_told, true)) ::kill(child, SIGINT);
-    pollfd p[2] = {{handle, POLLIN, 0}, {output != nullptr ? out[0] : -1, POLLIN, 0}};
+    pollfd p[2] = {{handle.get(), POLLIN, 0}, {from.get(), POLLIN, 0}};
     ::poll(p, 2, 200);
     // A daemon that the program started may keep the pipe open, so wait for the program's end, not for the pipe's.
     if ((p[1].revents & (POLLIN | POLLHUP)) != 0) {
       char buffer[4096];
-      const auto n = ::read(out[0], buffer, sizeof buffer);
-      if (n > 0) output({buffer, static_cast<std::size_t>(n)});
+      const auto n = ::read(from.get(), buffer, sizeof buffer);
+      if (n > 0) terms.output({buffer, static_cast<std::size_t>(n)});
       if (n > 0) continue;
-      ::close(std::exchange(out[0], -1));
+      from = Descriptor();
     }
     ended = (p[0].revents & POLLIN) != 0;
   }
@@ -218,37 +213,21 @@ Result<int> run_program(const std::vector<std::string>& argv, const ProgramTerms
   int status = 0;
   while (::waitpid(child, &status, 0) < 0 && errno == EINTR) {
   }
-  if (handle >= 0) ::close(handle);
-  if (out[0] >= 0) ::close(out[0]);
   if (!ended) {
     if (interrupted()) return fail(Errc::kCancelled, "interrupted");
     return fail(Errc::kTimeout,
                 fmt::format("{} did not end within {} s", argv[0], terms.timeout_ms.value_or(0) / 1000));
   }
-  return code_of(status);
+  return WIFEXITED(status) ? WEXITSTATUS(status) : 128 + WTERMSIG(status);
 }
 
 Result<ProcessId> start_program(const std::vector<std::string>& argv, const std::string& log_file) {
-  const int log = ::open(log_file.c_str(), O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC, 0600);
-  if (log < 0) return fail(Errc::kRefused, fmt::format("cannot open {}: {}", log_file, std::strerror(errno)));
-  auto args = pointers(argv);
-  std::fflush(nullptr);
-  const pid_t child = ::fork();
-  if (child == 0) {
-    detail::reset_signals();
-    ::setsid();
-    // The daemon must not keep the current directory of this command busy.
-    if (::chdir("/") != 0) ::_exit(127);
-    const int null = ::open("/dev/null", O_RDONLY);
-    ::dup2(null, STDIN_FILENO);
-    ::dup2(log, STDOUT_FILENO);
-    ::dup2(log, STDERR_FILENO);
-    ::execv(args[0], args.data());
-    ::_exit(127);
-  }
-  ::close(log);
-  if (child < 0) return fail(Errc::kIo, fmt::format("cannot start {}: {}", argv[0], std::strerror(errno)));
-  auto process = process_of(child);
+  const Descriptor log(::open(log_file.c_str(), O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC, 0600));
+  if (!log) return fail(Errc::kRefused, fmt::format("cannot open {}: {}", log_file, std::strerror(errno)));
+  // The daemon must not keep the current directory of this command busy.
+  auto child = spawn(argv, {.has_own_session = true}, log, "/");
+  if (!child) return pass(std::move(child));
+  auto process = process_of(*child);
   if (!process) return fail(Errc::kInternal, fmt::format("{} ended at once; see {}", argv[0], log_file));
   return *process;
 }

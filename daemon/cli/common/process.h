@@ -1,4 +1,5 @@
-// Other processes. A process is never mistaken for an earlier one with its number.
+// Other processes. Each program that a command starts is started here.
+// A process is never mistaken for an earlier one with its number.
 #pragma once
 
 #include <sys/types.h>
@@ -48,8 +49,10 @@ struct ProgramTerms {
   std::optional<std::vector<std::string>> environment = {};
   bool has_own_session = false;  // so it cannot ask at a terminal
   bool may_clean_up = false;     // an interrupt is passed on to it, instead of killing it
+  bool shares_input = false;     // it reads the standard input of this process, instead of /dev/null
 };
-/// Runs a program with /dev/null as its standard input, and waits for it. Returns its exit code, or 128 + the signal.
+/// Runs the program at the path `argv[0]`, and waits for it. Returns its exit code, 128 + the signal that has ended it,
+/// or 127 if it cannot be run.
 Result<int> run_program(const std::vector<std::string>& argv, const ProgramTerms& terms);
 /// `output` gets about 64 KiB at most, and may be null.
 Result<int> run_program(const std::vector<std::string>& argv, std::int64_t timeout_ms, std::string* output = nullptr);
@@ -75,7 +78,7 @@ std::string read_small(const std::string& file);
 namespace detail {
 std::int64_t mono_now_ms();
 void pause_ms(int ms);
-/// Call in a child before exec: restores the default signal handlers and mask.
+/// Call in a child: restores the default signal handlers and mask.
 void reset_signals();
 }  // namespace detail
 

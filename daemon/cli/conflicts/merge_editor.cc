@@ -1,7 +1,6 @@
 #include "daemon/cli/conflicts/merge_editor.h"
 
 #include <fmt/format.h>
-#include <sys/wait.h>
 #include <unistd.h>
 
 #include <csignal>
@@ -58,21 +57,12 @@ std::optional<std::string> MergeEditor::keep_work() {
 }
 
 Result<void> MergeEditor::run() const {
-  std::fflush(nullptr);
-  const pid_t child = ::fork();
-  if (child < 0) return failure_at("start", command_);
-  if (child == 0) {
-    detail::reset_signals();
-    ::execl("/bin/sh", "sh", "-c", ("trap : INT; " + command_).c_str(), nullptr);
-    ::_exit(127);
-  }
   // Editors have their own use for Ctrl-C.
   const auto before = std::signal(SIGINT, SIG_IGN);
-  int status = -1;
-  while (::waitpid(child, &status, 0) < 0 && errno == EINTR) {
-  }
+  auto code = run_program({"/bin/sh", "-c", "trap : INT; " + command_, "sh"}, {.shares_input = true});
   std::signal(SIGINT, before);
-  if (status == 0) return {};
+  if (!code) return pass(std::move(code));
+  if (*code == 0) return {};
   return fail(Errc::kCancelled, fmt::format("`{}` has failed", command_));
 }
 

@@ -6,7 +6,6 @@
 #include <poll.h>
 #include <signal.h>
 #include <sys/statvfs.h>
-#include <sys/wait.h>
 
 #include <array>
 #include <cstdlib>
@@ -123,22 +122,17 @@ class NewMassChanges {
 };
 
 /// Names reach the shell as an argument and in the environment, and never as a part of the command.
-void run_for_event(const std::string& command, const char* word, const TreeEvent& event) {
-  const pid_t child = ::fork();
-  if (child == 0) {
-    detail::reset_signals();
-    ::setenv("KINFS_EVENT", word, 1);
-    ::setenv("KINFS_PATH", event.path.c_str(), 1);
-    ::setenv("KINFS_FROM", event.kind == TreeEvent::Kind::kMoved ? event.other.c_str() : "", 1);
-    ::setenv("KINFS_SIBLING", event.kind == TreeEvent::Kind::kConflict ? event.other.c_str() : "", 1);
-    ::execl("/bin/sh", "sh", "-c", "--", command.c_str(), "kinfs watch", event.path.c_str(), nullptr);
-    ::_exit(127);
-  }
-  int status = 0;
-  if (child < 0 || ::waitpid(child, &status, 0) < 0) return complain(failure_at("run", command).value().text);
-  if (status == 0) return;
-  complain(fmt::format("the command of --exec ended with status {} for {}; still watching",
-                       WIFEXITED(status) ? WEXITSTATUS(status) : 128 + WTERMSIG(status), printable(event.path)));
+void run_for_event(const std::string& command, const std::string& word, const TreeEvent& event) {
+  const auto other_if = [&](TreeEvent::Kind kind) { return event.kind == kind ? event.other : ""; };
+  const auto code = run_program(
+      {"/usr/bin/env", "KINFS_EVENT=" + word, "KINFS_PATH=" + event.path,
+       "KINFS_FROM=" + other_if(TreeEvent::Kind::kMoved), "KINFS_SIBLING=" + other_if(TreeEvent::Kind::kConflict),
+       "/bin/sh", "-c", "--", command, "kinfs watch", event.path},
+      {.shares_input = true});
+  if (!code) return complain(code.error().text);
+  if (*code == 0) return;
+  complain(
+      fmt::format("the command of --exec ended with status {} for {}; still watching", *code, printable(event.path)));
 }
 
 /// Returns false if the output cannot be written.

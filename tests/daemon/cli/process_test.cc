@@ -2,6 +2,7 @@
 #include "daemon/cli/common/process.h"
 #include "daemon/cli/common/mounts.h"
 
+#include <fcntl.h>
 #include <fmt/format.h>
 #include <gtest/gtest.h>
 #include <signal.h>
@@ -17,6 +18,7 @@
 #include <thread>
 
 #include "daemon/cli/lab/lab_state.h"
+#include "storage/base/descriptor.h"
 
 namespace kinfs::daemon {
 namespace {
@@ -102,6 +104,15 @@ TEST(RunProgram, CodeOutputAndTimeout) {
   const auto left = process_of(std::stoi(output));
   ASSERT_TRUE(left) << output;
   EXPECT_TRUE(end_process(*left, 10'000));
+}
+
+TEST(RunProgram, GetsTheInputOnlyIfItSharesIt) {
+  const Descriptor own_input(::dup(STDIN_FILENO)), zeros(::open("/dev/zero", O_RDONLY | O_CLOEXEC));
+  ::dup2(zeros.get(), STDIN_FILENO);
+  const std::vector<std::string> reads_zeros{"/usr/bin/test", "/dev/stdin", "-ef", "/dev/zero"};
+  EXPECT_EQ(run_program(reads_zeros, {.shares_input = true}).value(), 0);
+  EXPECT_EQ(run_program(reads_zeros, ProgramTerms()).value(), 1);
+  ::dup2(own_input.get(), STDIN_FILENO);
 }
 
 TEST(Mounts, ProcIsThereAndNotOurs) {
