@@ -13,11 +13,11 @@ void Status::add_own(Problem::Kind kind, std::string_view predicate, std::string
 }
 
 void Status::hide_paths() {
-  if (lost_files) lost_files->clear();
-  if (copies) copies->unreachable_files.clear();
-  if (forks) std::ranges::for_each(*forks, [](Fork& fork) { fork.path = "(hidden)"; });
+  lost_files.clear();
+  copies.unreachable_files.clear();
+  for (auto& fork : forks) fork.path = "(hidden)";
   patterns.reset();
-  if (backups) std::ranges::for_each(*backups, [](Backup& one) { one.repository = one.failure = std::nullopt; });
+  for (auto& one : backups) one.repository = one.failure = std::nullopt;
   withheld_paths.clear();
   for (auto& pin : own_copy.pins) pin.path = "(hidden)";
   for (auto& eviction : own_copy.evictions) eviction.path = "(hidden)";

@@ -30,8 +30,8 @@ struct Status {
     Names reached_by;
     bool is_self = false;  // then the fields below mean nothing
     Names linked_with;
-    std::uint64_t hints = 0, keeps_for_others = 0;
-    std::optional<std::uint64_t> keeps_for_this, answers;
+    std::uint64_t hints = 0, keeps_for_others = 0, answers = 0;
+    std::optional<std::uint64_t> keeps_for_this;
     bool incomplete = false;
     std::optional<std::string> reached_at;
     bool is_up() const { return state == State::kUp; }
@@ -244,16 +244,14 @@ struct Status {
   Removals removals;
   Clocks clocks;
   Format format;
-
-  // These are nullopt if the host lacks the service.
-  std::optional<Copies> copies;
-  std::optional<std::vector<std::string>> lost_files;
-  std::optional<History> history;
-  std::optional<std::vector<Fork>> forks;
-  std::optional<std::vector<Stolen>> stolen;
-  std::optional<Line> line;
-  std::optional<std::vector<Pattern>> patterns;
-  std::optional<std::vector<Backup>> backups;  // the latest good one first
+  Copies copies;
+  std::vector<std::string> lost_files;
+  History history;
+  std::vector<Fork> forks;
+  std::vector<Stolen> stolen;
+  Line line;
+  std::vector<Backup> backups;                   // the latest good one first
+  std::optional<std::vector<Pattern>> patterns;  // nullopt: hidden from this user
 
   // These are nullopt until a command has looked, with the rights of its user.
   std::optional<std::uint64_t> conflicts;

@@ -104,7 +104,7 @@ void list_fields(JsonFields& f, Status::Host& v) {
   f("hints", v.hints);
   f("keeps_for_others", v.keeps_for_others);
   f("keeps_for_this", v.keeps_for_this);
-  f.if_set("answers", v.answers);
+  f("answers", v.answers);
   f("incomplete", v.incomplete);
   f("reached_at", v.reached_at);
 }
@@ -380,16 +380,16 @@ void list_fields(JsonFields& f, Status& v) {
   f("tasks", v.tasks);
   f("disk", v.disk);
   f("space", v.space);
-  f.if_set("history", v.history);
-  f.if_set("forks", v.forks);
+  f("history", v.history);
+  f("forks", v.forks);
   f("format", v.format);
   f("node", v.node);
   f("cluster", v.cluster);
   f("ring", v.ring);
-  f.if_set("stolen", v.stolen);
+  f("stolen", v.stolen);
   f("quorum", v.quorum);
   f("cut", v.cut);
-  f.if_set("line", v.line);
+  f("line", v.line);
   f("http", v.http);
   f("degraded_puts", v.degraded_puts);
   f("degraded_reads", v.degraded_reads);
@@ -407,9 +407,9 @@ void list_fields(JsonFields& f, Status& v) {
   f("clocks", v.clocks);
   f.if_set("patterns", v.patterns);
   f("uptime_s", v.uptime_s);
-  f.if_set("copies", v.copies);
-  f.if_set("lost_files", v.lost_files);
-  f.if_set("backups", v.backups);
+  f("copies", v.copies);
+  f("lost_files", v.lost_files);
+  f("backups", v.backups);
   f.if_set("mounts", v.mounts);
   f.if_set("gone_pins", v.gone_pins);
   f.if_set("notices", v.notices);

@@ -57,8 +57,8 @@ void report_sockets(const CutSwitch& sockets, Status& status) {
   status.overload.dropped_full = sockets.counters().dropped_full;
   if (sockets.line == nullptr) return;
   sockets.line->report(status);
-  status.line->bytes_sent = sockets.counters().bytes_sent;
-  status.line->bytes_received = sockets.counters().bytes_received;
+  status.line.bytes_sent = sockets.counters().bytes_sent;
+  status.line.bytes_received = sockets.counters().bytes_received;
 }
 
 }  // namespace

@@ -84,10 +84,10 @@ Result<void> Line::set(const std::vector<std::string>& words) {
 
 void Line::report(Status& status) const {
   status.line = Status::Line{.paused = is_paused_};
-  if (const auto rate = settings_.at("send"); rate != 0) status.line->send_limit = rate;
-  if (const auto rate = settings_.at("receive"); rate != 0) status.line->receive_limit = rate;
+  if (const auto rate = settings_.at("send"); rate != 0) status.line.send_limit = rate;
+  if (const auto rate = settings_.at("receive"); rate != 0) status.line.receive_limit = rate;
   if (!is_paused_) return;
-  if (const auto until_s = settings_.at("pause"); until_s > 0) status.line->paused_until = utc_time(until_s * 1000);
+  if (const auto until_s = settings_.at("pause"); until_s > 0) status.line.paused_until = utc_time(until_s * 1000);
   status.problems.push_back({Problem::Kind::kPaused, status.node.name, "this host is paused; `kinfs resume` ends that",
                              "run `kinfs resume`"});
 }

@@ -44,7 +44,7 @@ void add_status(const Status& status, Families& out) {
   const auto add = [&out](const char* name, std::uint64_t number, const char* help) {
     add_sample(out.emplace_back(family_of(name, help)), static_cast<double>(number));
   };
-  const auto line = status.line.value_or(Status::Line{});
+  const auto& line = status.line;
   add("safe", status.is_safe(), "1 if the daemon has nothing that needs attention.");
   add("degraded_writes_total", status.degraded_puts, "Writes that fewer hosts than usual have confirmed.");
   add("degraded_reads_total", status.degraded_reads, "Reads that fewer hosts than usual have answered.");
@@ -53,7 +53,7 @@ void add_status(const Status& status, Families& out) {
   add("missing_blocks", status.scrub.beyond_repair,
       "Damaged or missing blocks and rows that no other host has replaced yet.");
   add("lost_file_parts", status.scrub.lost_parts.size(), "Parts of files that were found on no host.");
-  const auto copies = status.copies.value_or(Status::Copies());
+  const auto& copies = status.copies;
   add("lost_files", copies.lost, "Files of which a part is on no host.");
   add("unreachable_files", copies.unreachable, "Files of which a part is on no host that answers.");
   add("lacked_files", copies.lacked_here, "Files of which this host lacks its copy.");
@@ -75,7 +75,7 @@ void add_status(const Status& status, Families& out) {
   for (const auto& host : status.hosts) {
     add_sample(out.back(), host.is_up() ? 1 : 0, {{"host", host.name}, {"kind", host.roaming ? "roaming" : "near"}});
   }
-  const auto backups = items_of(status.backups);
+  const auto& backups = status.backups;
   add("backups_overdue", std::ranges::count_if(backups, &Status::Backup::overdue), "Daily backups that are overdue.");
   out.push_back(family_of("backup_age_seconds", "The time since the last good backup that a host has made."));
   std::set<std::string> makers;

@@ -39,7 +39,7 @@ class HostJudge {
   void judge_status() {
     using enum daemon::Problem::Kind;
     const auto status = world_.daemon_of(host_).status();
-    const auto &lost = *status.lost_files, &unreachable = status.copies->unreachable_files;
+    const auto &lost = status.lost_files, &unreachable = status.copies.unreachable_files;
     judge_alarms(lost, members_, "lost");
     judge_alarms(unreachable, reached_, "out of reach");
     for (const auto& file : files_) {

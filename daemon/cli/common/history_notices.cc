@@ -70,7 +70,7 @@ std::vector<MassNotice> mass_notices(const std::string& mount) {
 }
 
 void add_history_notices(Status& status) {
-  const auto history = status.history.value_or(Status::History{});
+  const auto& history = status.history;
   std::vector<std::string> notices;
   if (history.shortened) {
     notices.push_back(

@@ -31,7 +31,7 @@ Result<Status> counted_status(Session& session, std::int64_t patience_ms) {
   ProgressLine progress(kCountQuietMs);
   const auto until_ms = detail::mono_now_ms() + patience_ms;
   auto status = session.status();
-  while (status && status->copies && status->copies->counting && detail::mono_now_ms() < until_ms) {
+  while (status && status->copies.counting && detail::mono_now_ms() < until_ms) {
     progress.show({"waiting: counting copies"});
     detail::pause_ms(kCountPollMs);
     status = session.status();
@@ -39,20 +39,17 @@ Result<Status> counted_status(Session& session, std::int64_t patience_ms) {
   return status;
 }
 
-bool may_have_lost_files(const Status& status) {
-  return status.copies && status.copies->lost + status.copies->unreachable != 0;
-}
+bool may_have_lost_files(const Status& status) { return status.copies.lost + status.copies.unreachable != 0; }
 
 std::string uncounted_words(const Status& status) {
   const auto problem = std::ranges::find(status.problems, Problem::Kind::kCannotTell, &Problem::kind);
-  if (problem == status.problems.end() || !status.copies || status.copies->counting) return {};
+  if (problem == status.problems.end() || status.copies.counting) return {};
   return printable(problem->words) + "; see `kinfs status`";
 }
 
 void print_lost_files(const Status& status, std::FILE* out) {
-  if (!status.copies) return;
-  const auto& copies = *status.copies;
-  print_missing(out, "lost data", items_of(status.lost_files), copies.lost, copies.at_least,
+  const auto& copies = status.copies;
+  print_missing(out, "lost data", status.lost_files, copies.lost, copies.at_least,
                 "a part of it is on no host; put back a copy of the file, or remove it");
   print_missing(out, "out of reach", copies.unreachable_files, copies.unreachable, copies.at_least,
                 "a part of it is on no host that answers; start the others, or remove it");

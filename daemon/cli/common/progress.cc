@@ -15,13 +15,9 @@ std::string obstacle_words(const Status::Task::Obstacle& obstacle) {
 
 }  // namespace
 
-std::optional<double> line_bytes(const Status& status, std::uint64_t Status::Line::*counter) {
-  return status.line ? std::optional<double>((*status.line).*counter) : std::nullopt;
-}
-
 std::string pause_words(const Status& status) {
-  if (!status.line || !status.line->paused) return {};
-  const auto until = status.line->paused_until.value_or("");
+  if (!status.line.paused) return {};
+  const auto until = status.line.paused_until.value_or("");
   return fmt::format("{} is paused{}, and exchanges no changes; to go on now, run: kinfs resume", status.node.name,
                      until.empty() ? "" : " until " + fs::as_local_time(until));
 }
@@ -29,7 +25,7 @@ std::string pause_words(const Status& status) {
 Stage first_copy_stage(const Status& status) {
   const auto percent = status.own_copy.first_copy_percent;
   if (percent >= 100) return {};
-  Stage stage{"making the first copy", {100 - percent, 100, line_bytes(status, &Status::Line::bytes_received)}};
+  Stage stage{"making the first copy", {100 - percent, 100, status.line.bytes_received}};
   for (const auto& host : status.hosts) {
     if (host.is_up() || host.roaming || status.uptime_s < 10) continue;
     stage.notice = fmt::format("{} does not answer, and the first copy may have to wait for it", printable(host.name));
@@ -41,7 +37,7 @@ Stage pinning_stage(const Status& status) {
   const auto& copy = status.own_copy;
   const auto files = copy.pinned_not_here;
   if (files == 0) return {};
-  Stage stage{"fetching pinned files", {.moved = line_bytes(status, &Status::Line::bytes_received)}};
+  Stage stage{"fetching pinned files", {.moved = status.line.bytes_received}};
   // The daemon has no estimate between two attempts.
   if (const auto left = copy.pinned_bytes_to_come.value_or(files); left > 0) stage.reading.left = left;
   return stage;
@@ -57,10 +53,10 @@ Stage change_stage(const Status& status) {
                                                                      : "finishing the change";
   const auto notice = pause_words(status).empty() ? obstacle_of(task) : pause_words(status);
   if (const auto done = task.done; copies && done < 1) {
-    return {"copying data to the other hosts", {1 - done, 1, line_bytes(status, &Status::Line::bytes_sent)}, notice};
+    return {"copying data to the other hosts", {1 - done, 1, status.line.bytes_sent}, notice};
   }
   return {fmt::format("{}; the cluster waits for {}", words, fmt::join(task.waits_for, ", ")),
-          {.moved = copies ? line_bytes(status, &Status::Line::bytes_received) : std::nullopt},
+          {.moved = copies ? std::optional<double>(status.line.bytes_received) : std::nullopt},
           notice};
 }
 

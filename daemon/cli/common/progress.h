@@ -10,8 +10,6 @@
 
 namespace kinfs::daemon {
 
-/// Returns a counter of the line; nullopt if the daemon is too old to have it.
-std::optional<double> line_bytes(const Status& status, std::uint64_t Status::Line::*counter);
 /// Says that the host is paused, and how to end that. Empty if it is not.
 std::string pause_words(const Status& status);
 

@@ -23,7 +23,7 @@ std::vector<std::string> gaps_of(const Status::Stolen& stolen) {
 }
 
 void print_stolen(const Status& status, std::FILE* out) {
-  for (const auto& stolen : items_of(status.stolen)) {
+  for (const auto& stolen : status.stolen) {
     const auto gaps = gaps_of(stolen);
     fmt::print(out, "stolen            {} ({}) is shut out{}\n", stolen.name, stolen.id,
                gaps.empty() ? " on all hosts" : ", but not on all hosts");

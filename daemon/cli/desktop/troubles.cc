@@ -51,7 +51,7 @@ std::string problems_of_copies(const Status& status) {
   for (const auto& one : status.problems) {
     if (one.kind == kLostFiles || one.kind == kUnreachableFiles || one.kind == kLacksCopies ||
         one.kind == kHostLacksCopies)
-      out += fmt::format("{} {}\n", one.words, status.copies.value_or(Status::Copies()).lost);
+      out += fmt::format("{} {}\n", one.words, status.copies.lost);
   }
   return out;
 }
@@ -100,7 +100,7 @@ void TroubleFinder::look_at(const std::string& mount, const std::string& socket,
   auto session = Session::through_mount(mount);
   if (const auto found = volume_conflicts(session, "", mount, /*needs_index=*/true))
     out["conflicts " + mount] = troubles_of(*found, mount);
-  const auto masses = status->history.value_or(Status::History()).mass_changes;
+  const auto masses = status->history.mass_changes;
   for (auto& one : masses != 0 ? mass_notices(mount) : std::vector<MassNotice>()) {
     out["mass changes " + mount].push_back({Trouble::Kind::kMassChange, std::move(one.key),
                                             fmt::format("{}. To undo that, run: {}", one.words, one.undo), mount});

@@ -135,7 +135,7 @@ void LocalSurprises::operator()(Status& status, Session& session, const std::str
   bool has_more = name_some(tracked_, status.problems);
   has_more |= name_some(without_rule_, notices);
   has_more |= name_some(unread_, notices);
-  if (has_more || (!is_whole_ && status.copies && status.copies->local.files != 0)) {
+  if (has_more || (!is_whole_ && status.copies.local.files != 0)) {
     notices.emplace_back(
         "there may be more local folders that have no rule, or in which git tracks a file; `kinfs local --list` checks "
         "all");

@@ -122,7 +122,7 @@ std::string lost_words(const FileList& files, const CountReport& report) {
 }
 
 std::string unsent_words(const Status& status) {
-  if (status.line && status.line->paused) return "it is paused; run `kinfs resume` and `kinfs sync` first";
+  if (status.line.paused) return "it is paused; run `kinfs resume` and `kinfs sync` first";
   if (status.only_here != 0 || (status.hints != 0 && others_up(status).empty()))
     return "it has unsent changes; run `kinfs sync` first";
   if (auto words = withheld_words(status); !words.empty()) return words;

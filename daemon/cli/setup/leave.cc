@@ -22,7 +22,7 @@ namespace {
 
 /// Says what a host that was removed as lost can still do. It comes before the wait, which may be long.
 void say_what_lost_allows(const Status& status, const std::string& host) {
-  for (const auto& stolen : items_of(status.stolen)) {
+  for (const auto& stolen : status.stolen) {
     if (stolen.name == host || stolen.id == host) return;
   }
   complain(

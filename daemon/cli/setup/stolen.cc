@@ -15,7 +15,7 @@ namespace {
 
 /// Returns the entry of that host in the status.
 std::optional<Status::Stolen> stolen_entry(const Status& status, const std::string& host) {
-  for (const auto& entry : items_of(status.stolen)) {
+  for (const auto& entry : status.stolen) {
     if (entry.name == host || entry.id == host) return entry;
   }
   return {};

@@ -32,17 +32,11 @@ constexpr std::array<CountedAmount, 7> kCountedAmounts{{{&CopyTally::all, "all",
                                                         {&CopyTally::at_risk, "at_risk", "at risk"},
                                                         {&CopyTally::at_stake, "would_be_lost", "would be lost"}}};
 
-/// A later daemon may know more values.
-template <class Table, class Enum>
-const auto& entry_for(const Table& table, Enum value) {
-  return table[std::min(static_cast<std::size_t>(value), table.size() - 1)];
-}
-
 Json counted_json(const CountedFile& file) {
   return {{"path", file.path},
           {"size", file.size},
-          {"kind", entry_for(kCountedKinds, file.kind).field},
-          {"standing", entry_for(kCountedAmounts, file.standing).field},
+          {"kind", kCountedKinds.at(static_cast<std::size_t>(file.kind)).field},
+          {"standing", kCountedAmounts.at(static_cast<std::size_t>(file.standing)).field},
           {"copies", file.copies},
           {"at_risk", file.is_at_risk},
           {"would_be_lost", file.is_at_stake},
@@ -57,7 +51,7 @@ Json counted_json(const CountReport& report, bool is_in_order) {
       {"in_order", is_in_order}, {"wanted", report.wanted}, {"hosts", Json::array()}, {"not_counted", Json::array()}};
   for (const auto& host : report.hosts) {
     out["hosts"].push_back({{"name", host.name},
-                            {"state", entry_for(kStates, host.state)},
+                            {"state", kStates.at(static_cast<std::size_t>(host.state))},
                             {"roaming", host.roams},
                             {"leaving", host.is_leaving},
                             {"unsent", host.unsent}});

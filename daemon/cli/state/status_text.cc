@@ -47,7 +47,7 @@ void print_full_disks(std::FILE* out, const Status& s) {
 }
 
 void print_forks(std::FILE* out, const Status& s) {
-  for (const auto& fork : items_of(s.forks))
+  for (const auto& fork : s.forks)
     fmt::print(out, "forked file       {}, by {}\n", printable(fork.path), printable(fork.host));
   const auto problem = std::ranges::find(s.problems, Problem::Kind::kFork, &Problem::kind);
   if (problem != s.problems.end()) fmt::print(out, "                  {}\n", problem->way_out);
@@ -140,8 +140,7 @@ void print_lost(std::FILE* out, const Status& s) {
 }
 
 void print_copies(std::FILE* out, const Status& s) {
-  if (!s.copies) return;
-  if (const auto& local = s.copies->local; local.files != 0) {
+  if (const auto& local = s.copies.local; local.files != 0) {
     fmt::print(out, "local folders     {} ({}){}, on {} alone and without a history\n",
                count_words(local.files, "file", "files"), bytes_words(local.bytes),
                local.counting ? " as counted so far" : "", s.node.name);
@@ -149,9 +148,8 @@ void print_copies(std::FILE* out, const Status& s) {
 }
 
 void print_backups(std::FILE* out, const Status& s) {
-  if (!s.backups) return;
-  if (s.backups->empty()) fmt::print(out, "backup            none; `kinfs backup REPOSITORY` makes one\n");
-  for (const auto& one : *s.backups) {
+  if (s.backups.empty()) fmt::print(out, "backup            none; `kinfs backup REPOSITORY` makes one\n");
+  for (const auto& one : s.backups) {
     const auto when =
         one.last_good ? fmt::format("{}, {} ago", *one.last_good, duration_words(std::max<std::int64_t>(one.age_s, 0)))
                       : "none is done yet";
@@ -276,7 +274,7 @@ void print_own_copy(std::FILE* out, const Status& s, const std::string& self) {
 
 /// Whether a host without problems has counted two copies of each file.
 bool has_two_copies(const Status& s) {
-  return s.quorum.n > 1 && s.only_here == 0 && !s.alone_since && s.copies && s.copies->local.files == 0;
+  return s.quorum.n > 1 && s.only_here == 0 && !s.alone_since && s.copies.local.files == 0;
 }
 
 void print_verdict(std::FILE* out, const Status& s) {
@@ -296,8 +294,7 @@ void print_verdict(std::FILE* out, const Status& s) {
 }
 
 void print_line(std::FILE* out, const Status& s) {
-  if (!s.line) return;
-  const auto& line = *s.line;
+  const auto& line = s.line;
   const auto limit = [](const auto& rate) { return rate ? "at most " + bytes_words(*rate) + "/s" : "at full speed"; };
   fmt::print(out, "traffic           {} sent and {} received since kinfsd started\n", bytes_words(line.bytes_sent),
              bytes_words(line.bytes_received));

@@ -53,8 +53,8 @@ std::string task_lines(const Status& status, std::map<std::string, Meter>& meter
   if (const auto waiting = status.only_here; waiting > 0) {
     stages.push_back({"sending changes", {.left = waiting}});
   }
-  stages.push_back({"traffic out", {.moved = line_bytes(status, &Status::Line::bytes_sent)}});
-  stages.push_back({"traffic in", {.moved = line_bytes(status, &Status::Line::bytes_received)}});
+  stages.push_back({"traffic out", {.moved = status.line.bytes_sent}});
+  stages.push_back({"traffic in", {.moved = status.line.bytes_received}});
   auto before = std::exchange(meters, {});
   std::string out;
   for (const auto& stage : stages) {

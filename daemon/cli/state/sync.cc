@@ -39,7 +39,7 @@ std::string refusing_self(const Status& status) {
 }
 
 /// `count`: of the rows and blocks that are left. `full`: a host whose full disk may keep the wait from its end, or
-/// empty. `bytes`: see line_bytes().
+/// empty. `bytes`: a counter of the line.
 Left waiting_for(const std::string& words, std::uint64_t count, const std::string& full, std::optional<double> bytes) {
   if (full.empty()) return under_way({words, {.left = static_cast<double>(count), .moved = bytes}});
   return {fmt::format("{}, but {} has a full disk; make room on that host", words, full), true, true, count};
@@ -64,9 +64,8 @@ Left left_withheld(const Status& status, Session& session) {
 /// Hosts that hold the same are not in sync if they lack a part of a file.
 Part copies_part() {
   return [has_named = false](const Status& status, Session& /*session*/) mutable -> Left {
-    if (!status.copies) return {};
     if (auto words = uncounted_words(status); !words.empty()) return {std::move(words), true, true};
-    if (!may_have_lost_files(status)) return {status.copies->counting ? "counting copies" : ""};
+    if (!may_have_lost_files(status)) return {status.copies.counting ? "counting copies" : ""};
     if (!std::exchange(has_named, true)) {
       ProgressLine::erase();
       print_lost_files(status, stderr);
@@ -78,8 +77,7 @@ Part copies_part() {
 Left left_to_fetch(const Status& status, Session& /*session*/) {
   const auto& copy = status.own_copy;
   if (copy.files_to_come != 0)
-    return waiting_for("fetching large files", copy.files_to_come, "",
-                       line_bytes(status, &Status::Line::bytes_received));
+    return waiting_for("fetching large files", copy.files_to_come, "", status.line.bytes_received);
   if (copy.files_stuck == 0) return {};
   return {fmt::format("{} large files cannot be fetched now; `kinfs not-here` lists them", copy.files_stuck), true};
 }
@@ -144,7 +142,7 @@ class AmongLaptops {
     const auto done = answer->value("carriers", std::vector<std::string>());
     if (done.size() < up.size())
       return waiting_for("exchanging changes with other roaming hosts", 0, refusing_self(status),
-                         line_bytes(status, &Status::Line::bytes_sent));
+                         status.line.bytes_sent);
     return {fmt::format("{} is in sync with {}, but reaches no near host; whichever of them reaches one first hands "
                         "the changes over",
                         status.node.name, fmt::join(done, ", ")),
@@ -176,19 +174,16 @@ Left left_to_give(const Status& status, Session& /*session*/) {
     if (hints != 0 || (needs_gate && !h.roaming)) needed.push_back(h.name);
   }
   if (waiting == 0) return {};
-  return waiting_for("sending changes", waiting, full_among(status, needed),
-                     line_bytes(status, &Status::Line::bytes_sent));
+  return waiting_for("sending changes", waiting, full_among(status, needed), status.line.bytes_sent);
 }
 
 /// `answers`: how many each host had given when the command began. The next one may have been on its way then, and
 /// the one after it may pass on an old answer of a third host.
 Left left_to_get(const Status& status, std::map<std::string, std::uint64_t>& answers) {
   const auto up = others_up(status);
-  for (const auto& h : up) {
-    if (h.answers) answers.try_emplace(h.name, *h.answers);
-  }
+  for (const auto& h : up) answers.try_emplace(h.name, h.answers);
   if (auto stage = first_copy_stage(status); !stage.is_over()) return under_way(std::move(stage));
-  const auto received = line_bytes(status, &Status::Line::bytes_received);
+  const auto received = status.line.bytes_received;
   const auto& database = status.database;
   if (const auto partitions = database.incomplete; partitions != 0) {
     return waiting_for("fetching missing small files", partitions, refusing_self(status), received);
@@ -201,7 +196,7 @@ Left left_to_get(const Status& status, std::map<std::string, std::uint64_t>& ans
       return waiting_for("receiving changes from " + name, kept, full_among(status, {status.node.name, name}),
                          received);
     }
-    if (h.answers && *h.answers - answers.at(name) < 3) left.words = "asking the other hosts for changes";
+    if (h.answers - answers.at(name) < 3) left.words = "asking the other hosts for changes";
   }
   return left;
 }
@@ -220,7 +215,7 @@ class CatchingUp {
     if (is_done_) return {words};
     if (answer->contains("obstacle"))
       return {fmt::format("{} has failed: {}", words, obstacle_of(*answer)), true, true};
-    return waiting_for(words, 0, refusing_self(status), line_bytes(status, &Status::Line::bytes_received));
+    return waiting_for(words, 0, refusing_self(status), status.line.bytes_received);
   }
 
  private:

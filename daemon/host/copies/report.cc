@@ -24,7 +24,7 @@ Problem not_counted_on(const std::string& host, bool has_failed) {
 }
 
 void add_missing_files(const CopyWatch& watch, FilePaths& paths, Status& status) {
-  auto& copies = *status.copies;
+  auto& copies = status.copies;
   copies.at_least |= watch.has_more_findings();
   copies.counting |= watch.is_in_doubt();
   for (const auto& [key, found] : watch.findings()) {
@@ -32,7 +32,7 @@ void add_missing_files(const CopyWatch& watch, FilePaths& paths, Status& status)
     copies.counting |= found.is_outdated;
     const bool is_lost = found.verdict == CopyWatch::Verdict::kLost;
     ++(is_lost ? copies.lost : copies.unreachable);
-    auto& names = is_lost ? *status.lost_files : copies.unreachable_files;
+    auto& names = is_lost ? status.lost_files : copies.unreachable_files;
     if (names.size() == CopyWord::kMostNamed) continue;
     names.push_back(paths.of(found.file).value_or("/.../" + found.file.place.second));
     status.scrub.lost_parts.push_back({to_hex(found.file.version.tree->file_id), found.span});
@@ -41,7 +41,7 @@ void add_missing_files(const CopyWatch& watch, FilePaths& paths, Status& status)
 
 void add_copy_problems(Status& status) {
   using enum Problem::Kind;
-  const auto& copies = *status.copies;
+  const auto& copies = status.copies;
   if (copies.lacked_here != 0) {
     status.add_own(kLacksCopies, "lacks its copy of " + number_of_files(copies.lacked_here),
                    way_to_copies(status.disk.full));
@@ -60,7 +60,7 @@ void add_copy_problems(Status& status) {
 }  // namespace
 
 void CopyService::report_others(Status& status) const {
-  auto& copies = *status.copies;
+  auto& copies = status.copies;
   const auto missing = copies.lost + copies.unreachable;
   for (const auto& [id, other] : words_.others()) {
     const auto& name = other.host.name;
@@ -83,9 +83,7 @@ void CopyService::report_others(Status& status) const {
 }
 
 void CopyService::report(Status& status) const {
-  status.copies = Status::Copies();
-  status.lost_files.emplace();
-  auto& copies = *status.copies;
+  auto& copies = status.copies;
   FilePaths paths(parts_.store, parts_.index);
   const CopyWatch* unfinished = nullptr;
   if (is_member()) {
@@ -102,7 +100,7 @@ void CopyService::report(Status& status) const {
     add_missing_files(other->watch_, local_paths, status);
     copies.local = {local_size_.amount().files, local_size_.amount().bytes, !local_size_.idle()};
   }
-  std::ranges::sort(*status.lost_files);
+  std::ranges::sort(status.lost_files);
   std::ranges::sort(copies.unreachable_files);
   if (unfinished != nullptr) status.problems.push_back(not_counted_on(status.node.name, unfinished->has_failed()));
   add_copy_problems(status);

@@ -64,10 +64,9 @@ void ForkLog::report(Status& status) const {
   if (status.dot_clashes == dismissed_clashes_)
     std::erase_if(status.problems, [](const Problem& one) { return one.kind == Problem::Kind::kDotClash; });
   status.dot_clashes -= dismissed_clashes_;
-  status.forks.emplace();
   std::map<std::string, std::ptrdiff_t> counts;
   for (const auto& [host, place] : forks_) {
-    status.forks->push_back({host, path_of_(place)});
+    status.forks.push_back({host, path_of_(place)});
     ++counts[host];
   }
   for (const auto& [host, count] : counts) {

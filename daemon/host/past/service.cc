@@ -45,7 +45,7 @@ void PastService::report(Status& status) const {
                                    .shortened = kept.is_shortened,
                                    .disk_short = history_.is_disk_short(),
                                    .mass_changes = history_.mass_changes().size()};
-  if (kept.complete_ns != 0) status.history->complete_since = fs::exact_time(kept.complete_ns);
+  if (kept.complete_ns != 0) status.history.complete_since = fs::exact_time(kept.complete_ns);
   if (!history_.table().sums().owes_purge) return;
   for (const auto& one : history_.purge_obstacles())
     status.add_own(Problem::Kind::kForgottenBytes, "has not wiped forgotten versions yet: " + one, one);

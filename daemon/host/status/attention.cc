@@ -80,7 +80,7 @@ void add_node_problems(const cluster::Node& node, bool saves_fail, Status& statu
   for (const auto& peer : node.peers()) {
     if (peer.member.node != node.self()) add_peer(node, peer, out);
   }
-  for (const auto& stolen : items_of(status.stolen)) {
+  for (const auto& stolen : status.stolen) {
     for (const auto& host : stolen.not_heard)
       out.push_back(
           problem_of(kBanUnheard, host, fmt::format("has not heard that {} is stolen", stolen.name), kBringItBack));

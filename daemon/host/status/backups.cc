@@ -58,11 +58,10 @@ void report_backups(const std::vector<std::pair<Bytes, Row>>& rows, std::int64_t
                           return !host.is_self && host.is_up();
                         });
   std::set<std::string> listed;
-  status.backups = std::vector<Status::Backup>();
   for (const auto& record : records) {
     const bool is_last_of_host = record.good_ms != 0 && listed.insert(record.host).second;
     if (record.daily_since_ms == 0 && !is_last_of_host) continue;
-    auto& shown = status.backups->emplace_back(shown_backup(record, now_ms));
+    auto& shown = status.backups.emplace_back(shown_backup(record, now_ms));
     shown.overdue = is_overdue(record, now_ms) && (!is_alone || record.host == status.node.name);
     if (shown.overdue) status.problems.push_back(overdue_problem(shown));
   }

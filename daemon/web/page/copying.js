@@ -65,13 +65,11 @@ export class Copying {
   /** `now` is in seconds. */
   take(status, now) {
     const line = this.line = status.line;
-    if (line) {
-      this.sent = withSample(this.sent, now, line.bytes_sent).slice(-4);
-      this.received = withSample(this.received, now, line.bytes_received).slice(-4);
-    }
+    this.sent = withSample(this.sent, now, line.bytes_sent).slice(-4);
+    this.received = withSample(this.received, now, line.bytes_received).slice(-4);
     this.jobs = jobsIn(status).map(job => {
       const before = this.jobs.find(one => one.title === job.title) || {total: 0, samples: []};
-      const waits = line && line.paused ? 'Paused' : job.waits;
+      const waits = line.paused ? 'Paused' : job.waits;
       const samples = withSample(before.waits || job.left > before.total ? [] : before.samples, now, -job.left);
       return {...job, waits, samples, total: job.total || Math.max(before.total, job.left)};
     });

@@ -12,7 +12,7 @@ const CHANGE_TONES = {created: 'good', removed: 'bad', changed: 'calm', moved: '
 function goodNews(status) {
   if (status.only_here > 0) return 'Your changes are on their way';
   if (status.quorum.n < 2) return 'In order, but files may have only one copy';
-  if (status.alone_since || !status.copies) return 'Nothing is wrong here';
+  if (status.alone_since) return 'Nothing is wrong here';
   return status.copies.local.files > 0 ? 'All shared files are safe' : 'All files are safe';
 }
 

@@ -136,9 +136,9 @@ class ReplayedCluster {
     Contents out;
     for (std::size_t host = 0; host < world.hosts(); ++host) {
       const auto status = world.daemon_of(host).status();
-      for (const auto& one : status.forks.value()) out.insert(one.host + " " + one.path);
+      for (const auto& one : status.forks) out.insert(one.host + " " + one.path);
       EXPECT_EQ(std::ranges::count(status.problems, daemon::Problem::Kind::kFork, &daemon::Problem::kind),
-                status.forks->empty() ? 0 : 1);
+                status.forks.empty() ? 0 : 1);
     }
     return out;
   }

@@ -48,7 +48,7 @@ TEST(Backups, AHostThatIsAloneJudgesOnlyItsOwn) {
 
 TEST(Backups, OfThoseMadeByHandOnlyTheLastIsListedAndNoneIsOverdue) {
   const auto status = laptop_with_backups({daily_backup("server", kOneDay, 0), daily_backup("server", 9 * kOneDay, 0)});
-  const auto listed = items_of(status.backups);
+  const auto& listed = status.backups;
   ASSERT_EQ(listed.size(), 1U);
   EXPECT_EQ(listed[0].age_s, (kToday - 9 * kOneDay) / 1000);
   EXPECT_TRUE(status.problems.empty());
