@@ -23,8 +23,7 @@ Result<Json> pin_path(const ShownTree& tree, const WebRequest& request) {
 Result<Json> evict_path(const ShownTree& tree, const WebRequest& request) {
   return tree.live(request)
       .and_then([](const std::string& path) { return set_eviction({.path = path}); })
-      .and_then([](const std::string& socket) { return Session::open(socket); })
-      .and_then([](Session session) { return session.status(); })
+      .and_then([](const std::string& socket) { return status_at(socket); })
       .map([](const Status& status) {
         return Json{{"message", one_copy_warning(status)}};
       });

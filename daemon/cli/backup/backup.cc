@@ -306,7 +306,7 @@ int confirm_backup_password(const std::string& socket) {
 int backup(const BackupOptions& options, const std::string& socket_option) {
   const auto socket = absolute_path(socket_path_of(socket_option));
   if (options.confirms) return confirm_backup_password(socket);
-  auto status = Session::open(socket).and_then([](Session session) { return session.status(); });
+  auto status = status_at(socket);
   if (!status) return give_up(status.error());
   if (options.stops) return stop_daily_backup(socket, *status, options.host.empty() ? status->node.name : options.host);
   auto chosen = options;

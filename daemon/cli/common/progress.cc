@@ -72,7 +72,7 @@ std::string obstacle_of(const Status::Task& task) {
 
 std::string obstacle_of(const Json& answer) {
   const auto& obstacle = answer.at("obstacle");
-  return obstacle_words({obstacle.value("host", "-"), obstacle.value("error", "-")});
+  return obstacle_words({obstacle.at("host"), obstacle.at("error")});
 }
 
 Result<Status> follow_status(const OpenSession& open, const std::function<Stage(const Status&, Session&)>& left) {

@@ -108,11 +108,6 @@ int give_up(const Error& error) {
   return exit_code_of(error.code);
 }
 
-int give_up_unreadable(const Json::exception& error) {
-  complain(fmt::format("the daemon's answer cannot be read ({})", error.what()));
-  return exit_code_of(Errc::kInternal);
-}
-
 void print_json(const Json& json) {
   fmt::print("{}\n", printable_json(json.dump(-1, ' ', false, Json::error_handler_t::replace)));
 }
@@ -156,14 +151,10 @@ Result<Session::Identity> Session::identify(const RowKey& row) {
   name.u64(static_cast<std::uint64_t>(row.volume)).bytes(row.partition_key).bytes(row.sort_key);
   auto lent = admin("identity", {to_hex(bytes_view(md5(name.out())))});
   if (!lent) return pass(std::move(lent));
-  try {
-    lent_ = EventId{ClientId{lent->at("client").get<std::uint64_t>()}, lent->at("boot").get<std::uint64_t>(),
-                    lent->at("sequence").get<std::uint64_t>()};
-    return Identity{*lent_, lent->at("previous").get<std::uint64_t>(), lent->at("host").get<std::string>(),
-                    lent->at("time_ms").get<std::int64_t>()};
-  } catch (const Json::exception& e) {
-    return fail(Errc::kInternal, fmt::format("the daemon lent an identity that cannot be read: {}", e.what()));
-  }
+  lent_ = EventId{ClientId{lent->at("client").get<std::uint64_t>()}, lent->at("boot").get<std::uint64_t>(),
+                  lent->at("sequence").get<std::uint64_t>()};
+  return Identity{*lent_, lent->at("previous").get<std::uint64_t>(), lent->at("host").get<std::string>(),
+                  lent->at("time_ms").get<std::int64_t>()};
 }
 
 Result<Session::Begun> Session::begin(const RowKey& row) {
@@ -223,6 +214,10 @@ Result<void> Session::change_member(const cluster::ChangeMemberRequest& change) 
 }
 
 Result<Status> Session::status() { return admin("status").and_then(status_from); }
+
+Result<Status> status_at(const std::string& socket, std::uint32_t timeout_ms) {
+  return Session::open(socket, timeout_ms).and_then([](Session open) { return open.status(); });
+}
 
 Result<Json> Session::admin(const std::string& command, std::vector<std::string> arguments) {
   auto text = !mount_.empty() ? admin_through(mount_, command, arguments)

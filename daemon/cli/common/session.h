@@ -40,8 +40,6 @@ Result<settle::Answer> call_mount_at(const std::string& directory, const settle:
 void complain(const std::string& words);
 /// Prints the error in the same way, and returns the exit code.
 int give_up(const Error& error);
-/// Does the same for a daemon's answer that this program cannot read.
-int give_up_unreadable(const Json::exception& error);
 /// Prints one line of JSON on standard output. Bytes that are not UTF-8 appear as U+FFFD.
 void print_json(const Json& json);
 
@@ -109,6 +107,9 @@ class Session {
   std::optional<EventId> lent_;
   std::string mount_;
 };
+
+/// Asks the daemon at `socket` for its status. Fails as Session::open() and Session::status() do.
+Result<Status> status_at(const std::string& socket, std::uint32_t timeout_ms = 10'000);
 
 /// Gives a command that waits a new session for each look.
 using OpenSession = std::function<Result<Session>()>;

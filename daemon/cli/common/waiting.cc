@@ -79,26 +79,22 @@ int wait_for_all(const OpenSession& open, const std::vector<Part>& parts, const 
   bool has_waited = false;
   auto moved = detail::mono_now_ms();
   std::uint64_t least = 0;  // of the counts since then
-  try {
-    const auto last = follow_status(open, [&](const Status& status, Session& session) {
-      const bool was_in_vain = std::exchange(left, {}).in_vain;
-      for (auto part = parts.begin(); part != parts.end() && left.words.empty(); ++part) {
-        left = (*part)(status, session);
-      }
-      has_waited |= !left.words.empty();
-      if (!was_in_vain || left.count < least) {
-        least = left.count;
-        moved = detail::mono_now_ms();
-      }
-      if (left.words.empty()) return Stage{};
-      if (!left.in_vain) return Stage{"waiting: " + left.words, left.reading, left.notice};
-      if (detail::mono_now_ms() - moved >= kObstacleMayLastMs) return Stage{};
-      return left.needs_a_person ? Stage{"", {}, left.words} : Stage{"waiting: " + left.meanwhile};
-    });
-    if (!last) return give_up(last.error());
-  } catch (const Json::exception& e) {
-    return give_up_unreadable(e);
-  }
+  const auto last = follow_status(open, [&](const Status& status, Session& session) {
+    const bool was_in_vain = std::exchange(left, {}).in_vain;
+    for (auto part = parts.begin(); part != parts.end() && left.words.empty(); ++part) {
+      left = (*part)(status, session);
+    }
+    has_waited |= !left.words.empty();
+    if (!was_in_vain || left.count < least) {
+      least = left.count;
+      moved = detail::mono_now_ms();
+    }
+    if (left.words.empty()) return Stage{};
+    if (!left.in_vain) return Stage{"waiting: " + left.words, left.reading, left.notice};
+    if (detail::mono_now_ms() - moved >= kObstacleMayLastMs) return Stage{};
+    return left.needs_a_person ? Stage{"", {}, left.words} : Stage{"waiting: " + left.meanwhile};
+  });
+  if (!last) return give_up(last.error());
   if (left.in_vain) {
     if (!left.needs_a_person) complain(printable(left.words));
     complain(left.needs_a_person ? "not done" : "not done; run this again later");

@@ -133,8 +133,7 @@ std::vector<std::string> names_for(const OptionOutline& value, const std::string
   auto session = Session::open(socket, kTabPatienceMs);
   std::vector<std::string> names;
   if (session && value.value == "HOST") {
-    for (const auto& host : session->admin("status").value_or(Json::object()).value("hosts", Json::array()))
-      names.push_back(host.value("name", ""));
+    for (const auto& host : session->status().value_or(Status()).hosts) names.push_back(host.name);
   } else if (session) {
     if (value.names.empty() && command != "set") names = file_volumes(*session).value_or(names);
     for (const auto& one : command == "mount" ? Volumes() : ask_volumes(*session, {}).value_or(Volumes()))

@@ -566,9 +566,8 @@ Result<void> FolderImport::remove_top() {
 }
 
 int FolderImport::run() {
-  const auto status =
-      Session::open(socket_of_mount(to_.path(), "")).and_then([](Session open) { return open.admin("status"); });
-  data_dir_ = status.value_or(Json::object()).value("disk", Json::object()).value("path", "");
+  const auto status = status_at(socket_of_mount(to_.path(), ""));
+  data_dir_ = status ? status->disk.path : "";
   if (!status && source_ == Source::kFolder) return give_up(status.error());
   if (status) store_ = ImportRecord::store_of(*status, volume_at(to_.path()));
   for (const auto& [folder, file] : local_.files) {

@@ -215,13 +215,13 @@ int ImportCommand::agree_on_plan(Target& target) {
 
 int ImportCommand::agree(Target& target) {
   auto session = Session::open(target.socket);
-  const auto status = session.and_then([](Session& open) { return open.admin("status"); });
+  const auto status = session.and_then([](Session& open) { return open.status(); });
   if (!status) return give_up(status.error());
   if (start_ == Start::kResumed) {
     const auto read = record_.open(directory_, ImportRecord::store_of(*status, target.volume), /*writes=*/false);
     if (!read) return give_up(read.error());
   }
-  const bool is_alone = status->value("hosts", Json::array()).size() == 1;
+  const bool is_alone = status->hosts.size() == 1;
   if (lacks_consent_) {
     // Scripts of earlier releases answer no question. But hosts may have joined since an interrupted run.
     if (!is_alone) return give_up(ignored_files_need_consent());

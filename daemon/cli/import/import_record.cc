@@ -26,9 +26,9 @@ ImportRecord::Key ImportRecord::key_of(const std::string& path, const FileStatus
                                   st.st_gid, path));
 }
 
-ImportRecord::Key ImportRecord::store_of(const Json& status, const std::string& volume) {
-  const auto database = read_small(status.value("disk", Json::object()).value("path", "") + "/db/IDENTITY");
-  return short_sha256(fmt::format("{} {} {}", status.value("node", Json::object()).value("id", ""), database, volume));
+ImportRecord::Key ImportRecord::store_of(const Status& status, const std::string& volume) {
+  const auto database = read_small(status.disk.path + "/db/IDENTITY");
+  return short_sha256(fmt::format("{} {} {}", status.node.id, database, volume));
 }
 
 Result<void> ImportRecord::open(const std::string& directory, const Key& store, bool writes) {

@@ -36,7 +36,7 @@ class ImportRecord {
   /// `store` is from store_of(); the marks of copies in any other one do not count.
   Result<void> open(const std::string& directory, const Key& store, bool writes);
   /// Names the volume in the store of the daemon with this status. A new host or a new disk gets another name.
-  static Key store_of(const Json& status, const std::string& volume);
+  static Key store_of(const Status& status, const std::string& volume);
   bool empty() const { return begun_.empty() && made_.empty(); }
 
   /// Whether the mount has had a copy for certain. `is_present`: it has something under the name now.

@@ -122,9 +122,9 @@ void ImportSeed::keep_deferring() {
 }
 
 int ImportSeed::compare(const OpenPath& originals, const std::string& socket, const std::string& volume) {
-  const auto status = session_.admin("status");
+  const auto status = session_.status();
   if (!status) return give_up(status.error());
-  roams_ = status->at("node").value("roaming", false);
+  roams_ = status->node.roaming;
   keep_deferring();
   std::vector<std::string> since;
   const auto names = [&](const Status& now, Session& open) {

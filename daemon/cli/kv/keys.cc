@@ -13,17 +13,17 @@ namespace {
 /// The list comes from one copy, which may lack the last writes through other hosts.
 bool has_caught_up(Session& session) {
   constexpr std::int64_t kCatchUpMs = 5000;
-  const auto status = session.admin("status");
+  const auto status = session.status();
   if (!status) return false;
-  if (status->at("node").value("roaming", false)) return true;  // as each read of such a host
+  if (status->node.roaming) return true;  // as each read of such a host
   std::vector<std::string> since;
   const bool has_compared = wait_until(kCatchUpMs, [&] {
     const auto state = session.admin("catch-up", since);
     if (state) since = {state->at("since").get<std::string>()};
     return state && state->at("left").empty();
   });
-  const auto is_missed = [](const Json& host) { return host.at("state") != "up" && !host.value("roaming", false); };
-  return has_compared && std::ranges::count_if(status->at("hosts"), is_missed) < status->at("quorum").value("w", 1);
+  const auto is_missed = [](const Status::Host& host) { return !host.is_up() && !host.roaming; };
+  return has_compared && std::ranges::count_if(status->hosts, is_missed) < status->quorum.w;
 }
 
 std::string with_doubled_backslashes(std::string_view key) {
@@ -47,10 +47,9 @@ Result<std::vector<Bytes>> all_keys(Session& session, const Volume& volume, cons
 }  // namespace
 
 Result<void> check_has_no_keys(Session& session, const Volume& volume) {
-  auto status = session.admin("status");
+  auto status = session.status();
   if (!status) return pass(std::move(status));
-  const auto is_up = [](const Json& host) { return host.at("state") == "up"; };
-  if (!std::ranges::all_of(status->at("hosts"), is_up) || !has_caught_up(session)) {
+  if (!std::ranges::all_of(status->hosts, &Status::Host::is_up) || !has_caught_up(session)) {
     return fail(Errc::kRefused, fmt::format("hosts that are away or not in sync may have keys in volume {}; wait for "
                                             "them, or add --force",
                                             volume.name));
@@ -69,20 +68,16 @@ int kv_keys(const KvOptions& options) {
   const auto volume = find_volume(*session, options.volume, Holds::kAnything);
   if (!volume) return give_up(volume.error());
   if (const auto row = row_in(*volume, options.key); !row) return give_up(row.error());
-  try {
-    if (!has_caught_up(*session))
-      complain("note: this host is not in sync with the others, so their latest changes may be missing");
-    const auto keys = all_keys(*session, *volume, options.key);
-    if (!keys) return give_up(keys.error());
-    for (const auto& key : *keys) {
-      if (options.json) {
-        print_json({{"key", key}, {"key_base64", to_base64(key)}});
-      } else {
-        fmt::print("{}\n", printable(with_doubled_backslashes(key)));
-      }
+  if (!has_caught_up(*session))
+    complain("note: this host is not in sync with the others, so their latest changes may be missing");
+  const auto keys = all_keys(*session, *volume, options.key);
+  if (!keys) return give_up(keys.error());
+  for (const auto& key : *keys) {
+    if (options.json) {
+      print_json({{"key", key}, {"key_base64", to_base64(key)}});
+    } else {
+      fmt::print("{}\n", printable(with_doubled_backslashes(key)));
     }
-  } catch (const Json::exception& e) {
-    return give_up_unreadable(e);
   }
   return kExitDone;
 }

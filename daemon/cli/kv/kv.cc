@@ -16,20 +16,19 @@ namespace {
 /// N, R and W belong to the volume. Refuse other values rather than ignore them.
 Result<void> check_quorum(Session& session, const KvOptions& options) {
   if (!options.r && !options.w) return {};
-  auto status = session.admin("status");
+  auto status = session.status();
   if (!status) return pass(std::move(status));
-  const auto q = status->value("quorum", Json::object());
-  const auto check = [&](const char* name, const std::optional<std::uint32_t>& asked) -> Result<void> {
-    const auto is = q.value(name, 0u);
+  const auto& q = status->quorum;
+  const auto check = [&](const char* name, std::optional<std::uint32_t> asked, std::uint32_t is) -> Result<void> {
     if (!asked || *asked == is) return {};
     return fail(
         Errc::kRefused,
         fmt::format(
             "--{} {} is not supported: this cluster's {} is {} (of n = {}), set in [quorum] of its configuration", name,
-            *asked, name, is, q.value("n", 0u)));
+            *asked, name, is, q.n));
   };
-  if (auto r = check("r", options.r); !r) return r;
-  return check("w", options.w);
+  if (auto r = check("r", options.r, q.r); !r) return r;
+  return check("w", options.w, q.w);
 }
 
 /// The session, volume and row of a command. Looked up before the command reads standard input.

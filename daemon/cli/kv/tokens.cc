@@ -20,7 +20,7 @@ struct ListedToken {
 
 struct TokenTable {
   Session session;
-  Json status;
+  Status status;
   std::vector<ListedToken> valid;  // the oldest first
   bool is_partial = false;
 };
@@ -28,17 +28,16 @@ struct TokenTable {
 Result<TokenTable> read_tokens(const std::string& socket) {
   auto session = Session::open(socket_path_of(socket));
   if (!session) return pass(std::move(session));
-  auto status = session->admin("status");
+  auto status = session->status();
   if (!status) return pass(std::move(status));
-  std::set<std::string> stolen;
-  for (const auto& host : status->value("stolen", Json::array())) stolen.insert(host.value("id", ""));
   std::vector<ListedToken> valid;
   bool is_partial = false;
   for (auto from = token_row("");;) {
     auto page = session->call([&](auto& c) { return c.scan(from.volume, from.partition_key, from.sort_key, {}); });
     if (!page) return pass(std::move(page));
     for (const auto& [id, row] : page->rows) {
-      if (auto token = access_in(row); token && !stolen.contains(token->issuer))
+      if (auto token = access_in(row);
+          token && std::ranges::count(status->stolen, token->issuer, &Status::Stolen::id) == 0)
         valid.push_back({id, std::move(*token), row.versions.front()});
       from.sort_key = id + '\0';
     }
@@ -65,10 +64,9 @@ Json token_json(const std::string& id, const AccessToken& token) {
   return {{"id", id}, {"name", token.name}, {"volumes", token.volumes}, {"read_only", token.is_read_only}};
 }
 
-void note_hosts_away(const Json& status) {
-  for (const auto& host : status.at("hosts")) {
-    if (host.at("state") != "up")
-      complain(fmt::format("note: {} is away, and may accept the token until it is back", host.value("name", "")));
+void note_hosts_away(const Status& status) {
+  for (const auto& host : status.hosts) {
+    if (!host.is_up()) complain(fmt::format("note: {} is away, and may accept the token until it is back", host.name));
   }
 }
 
@@ -88,8 +86,8 @@ int token_create(const std::string& socket, const TokenOptions& options) {
   const auto text = new_token_text(), seal_key = new_token_text();
   if (!text || !seal_key) return give_up((text ? seal_key : text).error());
   const auto id = *token_id_in(*text);
-  const AccessToken token{options.name,      options.volumes,      options.read_only, table->status.at("node").at("id"),
-                          token_hash(*text), token_hash(*seal_key)};
+  const AccessToken token{options.name,          options.volumes,   options.read_only,
+                          table->status.node.id, token_hash(*text), token_hash(*seal_key)};
   if (const auto done = write_token(table->session, id, encode_access(token)); !done) return give_up(done.error());
   if (options.json) {
     auto json = token_json(id, token);
@@ -98,8 +96,7 @@ int token_create(const std::string& socket, const TokenOptions& options) {
     return kExitDone;
   }
   complain(fmt::format("keep this token secret; it is not shown again. To end it: kinfs token revoke {}", id));
-  if (table->status.value("http", Json()).is_null())
-    complain("note: this host serves no HTTP; http.listen in its configuration turns that on");
+  if (!table->status.http) complain("note: this host serves no HTTP; http.listen in its configuration turns that on");
   fmt::print("{}\n", *text);
   return kExitDone;
 }

@@ -156,12 +156,8 @@ int volume_set(const VolumeOptions& options) {
 
 int volume_remove(const VolumeOptions& options) {
   auto session = Session::open(socket_path_of(options.socket));
-  try {
-    const auto done = session.and_then([&](Session& open) { return remove_named(open, options); });
-    return done ? kExitDone : give_up(done.error());
-  } catch (const Json::exception& e) {
-    return give_up_unreadable(e);
-  }
+  const auto done = session.and_then([&](Session& open) { return remove_named(open, options); });
+  return done ? kExitDone : give_up(done.error());
 }
 
 int volume_list(const VolumeOptions& options) {

@@ -46,35 +46,26 @@ bool clear_mountpoint(const LabHost& host) {
   return !fs::mounted_at(host.mountpoint);
 }
 
-/// Returns the daemon's status; null when it does not answer.
-Json status_of(const LabState& lab, const LabHost& host) {
-  auto session = Session::open(lab.file(host, "kinfsd.sock"), kAskMs);
-  if (!session) return {};
-  auto status = session->admin("status");
-  return status ? std::move(*status) : Json();
+Result<Status> status_of(const LabState& lab, const LabHost& host) {
+  return status_at(lab.file(host, "kinfsd.sock"), kAskMs);
 }
 
-/// Returns the entry of host `name` in a status, if it is up there; else an empty object.
-Json if_up(const Json& status, const std::string& name) {
-  for (const auto& h : status.value("hosts", Json::array())) {
-    if (h.value("name", "") == name && h.value("state", "") == "up") return h;
-  }
-  return Json::object();
+/// Returns the entry of host `name` in a status, if it is up there; else null.
+const Status::Host* if_up(const Status& status, const std::string& name) {
+  const auto found = std::ranges::find_if(status.hosts, [&](const auto& h) { return h.name == name && h.is_up(); });
+  return found != status.hosts.end() ? &*found : nullptr;
 }
 
 /// Returns the reason why `host` does not see `other` as back; empty when it does. `all_are`: all hosts are up, so
 /// none should still keep data for another. `whole`: `other` must also be sure that nothing is missing there.
-std::string lacks(const Json& status, const std::string& host, const std::string& other, bool all_are, bool whole) {
-  const auto seen = if_up(status, other);
-  if (seen.empty()) return fmt::format("{} does not see it", host);
-  const auto hints = seen.value("hints", std::uint64_t{0});
-  if (hints != 0) return fmt::format("{} still keeps {} rows and blocks for it", host, hints);
+std::string lacks(const Status& status, const std::string& host, const std::string& other, bool all_are, bool whole) {
+  const auto* seen = if_up(status, other);
+  if (seen == nullptr) return fmt::format("{} does not see it", host);
+  if (seen->hints != 0) return fmt::format("{} still keeps {} rows and blocks for it", host, seen->hints);
   // This is the number that `other` last reported to `host`.
-  const auto kept = all_are ? seen.value("keeps_for_others", std::uint64_t{0}) : 0;
+  const auto kept = all_are ? seen->keeps_for_others : 0;
   if (kept != 0) return fmt::format("{} has heard that it keeps {} rows and blocks for others", host, kept);
-  return all_are && whole && seen.value("incomplete", false)
-             ? fmt::format("{} has heard that it may lack some data", host)
-             : "";
+  return all_are && whole && seen->incomplete ? fmt::format("{} has heard that it may lack some data", host) : "";
 }
 
 /// Maps the name of each host that is not back to the reasons.
@@ -85,7 +76,7 @@ std::map<std::string, std::vector<std::string>> not_back(const LabState& lab, bo
   for (const auto& host : lab.hosts) {
     if (!runs(host.daemon)) continue;
     const auto status = status_of(lab, host);
-    if (!status.is_object()) {
+    if (!status) {
       out[host.name].push_back("its daemon does not answer");
       continue;
     }
@@ -93,7 +84,7 @@ std::map<std::string, std::vector<std::string>> not_back(const LabState& lab, bo
     for (const auto& other : lab.hosts) {
       if (other.name == host.name || !runs(other.daemon)) continue;
       if (std::find(away.begin(), away.end(), other.name) != away.end()) continue;
-      if (auto words = lacks(status, host.name, other.name, all_are, whole); !words.empty())
+      if (auto words = lacks(*status, host.name, other.name, all_are, whole); !words.empty())
         out[other.name].push_back(words);
     }
   }
@@ -115,9 +106,7 @@ Result<void> start_daemon(LabState& lab, LabHost& host) {
   bool ended = false;
   const bool answers = wait_until(kLabTimeoutMs, [&] {
     ended = !runs(host.daemon);
-    if (ended) return true;
-    auto session = Session::open(lab.file(host, "kinfsd.sock"));
-    return session && session->admin("status").has_value();
+    return ended || status_at(lab.file(host, "kinfsd.sock"));
   });
   if (answers && !ended) return {};
   if (interrupted()) return fail(Errc::kCancelled, "interrupted");
@@ -175,11 +164,11 @@ Result<void> start_mount(LabState& lab, LabHost& host) {
 
 bool sees_all(const LabState& lab, const LabHost& host) {
   const auto status = status_of(lab, host);
-  if (!status.is_object()) return false;
+  if (!status) return false;
   const auto away = lab.cut_from(host);
   return std::all_of(lab.hosts.begin(), lab.hosts.end(), [&](const LabHost& other) {
     return !runs(other.daemon) || std::find(away.begin(), away.end(), other.name) != away.end() ||
-           !if_up(status, other.name).empty();
+           if_up(*status, other.name) != nullptr;
   });
 }
 

@@ -30,14 +30,8 @@ Result<bool> is_here(Session& session, const BlockTree& tree) {
   return true;
 }
 
-/// Whether names and small files may be missing too.
-bool lacks_rows(const Json& status) {
-  return status.value("own_copy", Json::object()).value("first_copy_percent", 100) < 100 ||
-         status.value("database", Json::object()).value("incomplete", 0) != 0;
-}
-
 int list(Session& session, const WalkStart& start, bool is_all, bool json) {
-  const auto status = session.admin("status");
+  const auto status = session.status();
   if (!status) return give_up(status.error());
   std::uint64_t files = 0, bytes = 0;
   std::optional<Error> failure;
@@ -64,9 +58,9 @@ int list(Session& session, const WalkStart& start, bool is_all, bool json) {
     complain(fmt::format("{} {} of {} {} not here, or only in part; a roaming host keeps what `kinfs pin` names", files,
                          files == 1 ? "file" : "files", bytes_words(bytes), files == 1 ? "is" : "are"));
   }
-  if (lacks_rows(*status))
-    complain("this host is still being given names and small files; `kinfs sync` waits for them");
-  return files == 0 && !lacks_rows(*status) ? kExitDone : kExitAttention;
+  const bool lacks_rows = status->own_copy.first_copy_percent < 100 || status->database.incomplete != 0;
+  if (lacks_rows) complain("this host is still being given names and small files; `kinfs sync` waits for them");
+  return files == 0 && !lacks_rows ? kExitDone : kExitAttention;
 }
 
 }  // namespace
@@ -76,11 +70,7 @@ int not_here(const WalkOptions& options) {
   if (!start) return give_up(start.error());
   auto session = Session::open(start->socket);
   if (!session) return give_up(session.error());
-  try {
-    return list(*session, *start, !options.path, options.json);
-  } catch (const Json::exception& e) {
-    return give_up_unreadable(e);
-  }
+  return list(*session, *start, !options.path, options.json);
 }
 
 }  // namespace kinfs::daemon

@@ -39,24 +39,16 @@ Result<PinnedPlace> place_of(const PinOptions& options) {
                      kinfs::fs::path_prefix_of(volume_at(top)) + (path == top ? "/" : path.substr(top.size()))};
 }
 
-Result<Json> ask_daemon(const PinnedPlace& place, const std::string& command, std::vector<std::string> arguments) {
-  auto session = Session::open(place.socket);
-  if (!session) return pass(std::move(session));
-  return session->admin(command, std::move(arguments));
-}
-
-/// `list`: "pins" or "evictions".
-int list_pins(const PinnedPlace& place, const char* list, bool json) {
-  const auto status = ask_daemon(place, "status", {});
+int list_pins(const PinnedPlace& place, std::vector<Status::OwnCopy::Pin> Status::OwnCopy::*list, bool json) {
+  const auto status = status_at(place.socket);
   if (!status) return give_up(status.error());
   auto mounted = mounted_volumes(place.socket);
   if (!place.mount.empty()) mounted[volume_at(place.mount)] = place.mount;
-  for (auto one : status->value("own_copy", Json::object()).value(list, Json::array())) {
-    const auto pinned = kinfs::fs::split_volume(one.value("path", ""));
+  for (const auto& one : status->own_copy.*list) {
+    const auto pinned = kinfs::fs::split_volume(one.path);
     const auto path = top_path(pinned.volume, mounted) + pinned.below;
-    one["path"] = path;
-    if (json) print_json(one);
-    if (!json) fmt::print("{}{}\n", printable(path), one.value("found", true) ? "" : " (not there now)");
+    if (json) print_json({{"path", path}, {"found", one.found}});
+    if (!json) fmt::print("{}{}\n", printable(path), one.found ? "" : " (not there now)");
   }
   return kExitDone;
 }
@@ -67,7 +59,8 @@ Result<std::string> choose_path(const PinOptions& options, const std::string& co
   const auto path = options.path.value_or("");
   if (std::error_code error; command != "unpin" && !std::filesystem::exists(path, error))
     return fail(Errc::kNotFound, fmt::format("there is no {}", printable(path)));
-  const auto done = ask_daemon(*place, command, {place->path});
+  const auto done =
+      Session::open(place->socket).and_then([&](Session open) { return open.admin(command, {place->path}); });
   if (done) return place->socket;
   return fail(done.error().code, fmt::format("{}: {}", printable(path), done.error().text));
 }
@@ -110,11 +103,8 @@ int evict(const PinOptions& options) {
   }
   const auto place = place_of(options);
   if (!place) return give_up(place.error());
-  if (options.list) return list_pins(*place, "evictions", options.json);
-  const auto status_now = [&] {
-    return Session::open(place->socket).and_then([](Session open) { return open.status(); });
-  };
-  const auto before = set_eviction(options).and_then([&](const std::string&) { return status_now(); });
+  if (options.list) return list_pins(*place, &Status::OwnCopy::evictions, options.json);
+  const auto before = set_eviction(options).and_then([&](const std::string&) { return status_at(place->socket); });
   if (!before) return give_up(before.error());
   const auto warning = one_copy_warning(*before);
   if (!warning.empty())
@@ -126,7 +116,7 @@ int evict(const PinOptions& options) {
   }
   const int code = wait_for_all(by_socket(place->socket), {choosing_part(), left_to_evict});
   if (!options.json) return code;
-  const auto after = status_now();
+  const auto after = status_at(place->socket);
   if (!after) return give_up(after.error());
   print_json({{"path", in_mount(place->path)},
               {"still_here", after->own_copy.evicted_still_here},
@@ -141,7 +131,7 @@ int pin(const PinOptions& options) {
   }
   if (options.list) {
     const auto place = place_of(options);
-    return place ? list_pins(*place, "pins", options.json) : give_up(place.error());
+    return place ? list_pins(*place, &Status::OwnCopy::pins, options.json) : give_up(place.error());
   }
   const auto socket = set_pin(options, true);
   return socket ? wait_for_all(by_socket(*socket), {pins_part()}) : give_up(socket.error());

@@ -55,12 +55,8 @@ int withdraw_invitations(Session& session, const std::string& word) {
 int invitations(const std::string& socket, const InvitationsOptions& options) {
   auto session = Session::open(socket_path_of(socket));
   if (!session) return give_up(session.error());
-  try {
-    return options.withdraw ? withdraw_invitations(*session, *options.withdraw)
-                            : list_invitations(*session, options.json);
-  } catch (const Json::exception& e) {
-    return give_up_unreadable(e);
-  }
+  return options.withdraw ? withdraw_invitations(*session, *options.withdraw)
+                          : list_invitations(*session, options.json);
 }
 
 }  // namespace kinfs::daemon

@@ -49,10 +49,7 @@ std::optional<ProcessId> listener_at(const std::string& socket) {
 
 }  // namespace
 
-Result<Json> daemon_status(const Config& config) {
-  auto session = Session::open(config.socket, 1000);
-  return session ? session->admin("status") : pass(std::move(session));
-}
+Result<Status> daemon_status(const Config& config) { return status_at(config.socket, 1000); }
 
 bool daemon_listens(const Config& config) { return listener_at(config.socket).has_value(); }
 
@@ -207,12 +204,12 @@ Result<void> Launcher::start(const Config& config, bool is_repeat) const {
 }
 
 Result<bool> Launcher::wait_for_members(const Config& config) {
-  Json cluster;
+  Result<Status> status;
   const bool knows = wait_until(kLaunchMs, [&] {
-    cluster = daemon_status(config).value_or(Json::object()).value("cluster", Json::object());
-    return cluster.value("id", "") == config.cluster_id && cluster.value("knows_members", false);
+    status = daemon_status(config);
+    return status && status->cluster.id == config.cluster_id && status->cluster.knows_members;
   });
-  if (knows) return cluster.value("is_member", false);
+  if (knows) return status->cluster.is_member;
   return fail(Errc::kUnavailable,
               "kinfsd runs, but no other host has answered it. Check the network and the firewalls; `kinfs status` "
               "shows the hosts");

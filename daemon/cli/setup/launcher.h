@@ -12,7 +12,7 @@
 namespace kinfs::daemon {
 
 /// Asks the daemon of `config` for its status, and waits a second at most.
-Result<Json> daemon_status(const Config& config);
+Result<Status> daemon_status(const Config& config);
 /// Whether a daemon has the socket of `config`, even one that does not answer.
 bool daemon_listens(const Config& config);
 

@@ -122,8 +122,7 @@ void drop_own_history(Session& session, const Status& status, std::string* excep
 
 /// A near host may have refused some changes while this host was leaving.
 int tell_departure(const std::string& socket, bool has_exceptions) {
-  auto session = Session::open(socket);
-  const auto status = session ? session->status() : pass(std::move(session));
+  const auto status = status_at(socket);
   if (!status) return give_up(status.error());
   const auto& data = status->disk.path;
   const auto has_left = fmt::format("{} has left cluster {}", status->node.name, status->cluster.id);

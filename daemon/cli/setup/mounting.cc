@@ -41,9 +41,9 @@ std::optional<std::string> option_of(const std::vector<std::string>& options, co
 
 /// Returns the client id of a mount. It depends on the host and the directory, so that a later mount there has the
 /// same.
-std::string client_of(const Json& node, const std::string& directory) {
+std::string client_of(const Status::Node& node, const std::string& directory) {
   CanonicalWriter w;
-  w.bytes("kinfs mount").bytes(node.value("id", std::string())).bytes(directory);
+  w.bytes("kinfs mount").bytes(node.id).bytes(directory);
   return to_hex(bytes_view(md5(w.out())).substr(0, 8));
 }
 
@@ -231,13 +231,13 @@ int mount(const MountOptions& options) {
     complain(kept.error().text);
   if (options.keeps && has_user_host()) return mount_at_each_login(whole);
   if (!options.keeps && !options.is_setup && mount_through_unit(whole)) return kExitDone;
-  auto status = session->admin("status");
+  auto status = session->status();
   if (!status) return give_up(status.error());
-  const auto node = status->value("node", Json::object());
+  const auto& node = status->node;
   if (options.keeps) {
     if (const auto host = Launcher::of_host("", socket)) {
       const int code = mount_for_good(host->first, whole);
-      if (code == kExitDone) print_fstab_line(whole, node.value("name", own_host_name()));
+      if (code == kExitDone) print_fstab_line(whole, node.name);
       return code;
     }
   }
@@ -248,7 +248,7 @@ int mount(const MountOptions& options) {
     if (!option_of(options.options, name)) all += (all.empty() ? "" : ",") + name + "=" + value;
   };
   add("socket", socket);
-  add("host", node.value("name", own_host_name()));
+  add("host", node.name);
   add("client", client_of(node, directory));
   for (const auto& list : options.options) all += "," + list;
   const std::vector<std::string> command{*helper, options.volume, directory, "-o", all};
@@ -256,7 +256,7 @@ int mount(const MountOptions& options) {
                                                               : run_program(command, kMountTimeoutMs);
   if (!code) return give_up(code.error());
   if (*code != kExitDone) return *code;
-  if (options.keeps) print_fstab_line(whole, node.value("name", own_host_name()));
+  if (options.keeps) print_fstab_line(whole, node.name);
   if (!path_exists(user_unit_path(daemon_unit()))) remember_mount(whole, options.keeps || options.is_setup);
   return kExitDone;
 }
@@ -278,12 +278,12 @@ int mount_and_import(MountOptions options, Importer& importer) {
   options.socket = absolute_path(socket_path_of(option_of(options.options, "socket").value_or(options.socket)));
   const auto originals = directory + kImportSuffix;
   auto session = start_own_daemon(options.socket).and_then([&] { return Session::open(options.socket); });
-  const auto status = session.and_then([](Session& open) { return open.admin("status"); });
+  const auto status = session.and_then([](Session& open) { return open.status(); });
   if (!status) return give_up(status.error());
   const bool is_mounted =
       std::ranges::count(mounted_through(options.socket), directory) != 0 && volume_at(directory) == options.volume;
   const bool is_begun = path_exists(originals) && (is_mounted || !has_early_files(directory));
-  const auto data_dir = status->value("disk", Json::object()).value("path", "");
+  const auto& data_dir = status->disk.path;
   if (options.keeps && !is_mounted && has_user_host()) {
     if (const auto host = host_with_user_units(options.socket); !host) return give_up(host.error());
   }

@@ -18,7 +18,7 @@ void print_nodes(const Json& ring) {
   const auto partitions = ring.at("partitions").get<double>();
   for (const auto& h : ring.at("hosts")) {
     const auto zone = h.at("zone").get<std::string>();
-    const auto holds = h.value("roaming", false)
+    const auto holds = h.at("roaming").get<bool>()
                            ? std::string("roams")
                            : fmt::format("{:.1f} %", 100 * h.at("owned").get<double>() / partitions);
     fmt::print("{:<16} {:>6} {:<16} {:>8} {}\n", h.at("name").get<std::string>(), h.at("weight").get<int>(),
@@ -44,7 +44,7 @@ Result<std::optional<cluster::ChangeMemberRequest>> request_of(const NodesOption
   cluster::ChangeMemberRequest out{host.at("id").get<std::string>(), Change::kShare, false,
                                    host.at("weight").get<std::uint32_t>(), host.at("zone").get<std::string>()};
   if (options.roaming) {
-    if (*options.roaming == host.value("roaming", false)) return std::nullopt;
+    if (*options.roaming == host.at("roaming").get<bool>()) return std::nullopt;
     out.change = *options.roaming ? Change::kRoam : Change::kStay;
     return out;
   }
@@ -142,17 +142,13 @@ int nodes(const NodesOptions& options) {
   if (!session) return give_up(session.error());
   auto ring = session->admin("ring");
   if (!ring) return give_up(ring.error());
-  try {
-    if (changes) return change(options, *session, *ring, socket);
-    if (options.json) {
-      print_json(ring->at("hosts"));
-    } else {
-      print_nodes(*ring);
-    }
-    return kExitDone;
-  } catch (const Json::exception& e) {
-    return give_up_unreadable(e);
+  if (changes) return change(options, *session, *ring, socket);
+  if (options.json) {
+    print_json(ring->at("hosts"));
+  } else {
+    print_nodes(*ring);
   }
+  return kExitDone;
 }
 
 }  // namespace kinfs::daemon

@@ -18,9 +18,7 @@ constexpr const char* kToKeepAll =
     "disk";
 
 /// With a short time limit, a daemon at rest would answer before it has noticed a dead peer.
-Result<Status> patient_status(const Config& config) {
-  return Session::open(config.socket).and_then([](Session&& open) { return open.status(); });
-}
+Result<Status> patient_status(const Config& config) { return status_at(config.socket); }
 
 struct DiskRisks {
   std::vector<std::string> words;

@@ -22,21 +22,19 @@ namespace {
 
 /// Fails if other hosts may count on this one.
 Result<void> check_dispensable(const Launcher& launcher, const Config& config) {
-  auto session = Session::open(config.socket);
-  const auto status = session ? session->admin("status") : pass(std::move(session));
+  const auto status = status_at(config.socket);
   if (!status) {
     return fail(Errc::kRefused, fmt::format("kinfsd does not answer, so it is not known whether other hosts need this "
                                             "one. Start it with `{}`, or add --force",
                                             launcher.start_command()));
   }
-  const auto cluster = status->value("cluster", Json::object());
-  if (cluster.value("is_excused", false)) {
-    if (status->value("hints", 0) == 0) return {};
+  if (status->cluster.is_excused) {
+    if (status->hints == 0) return {};
     return fail(
         Errc::kRefused,
         "this host still has changes for the other hosts; wait until `kinfs status` shows none, or add --force");
   }
-  if (cluster.value("has_left", false) || status->value("hosts", Json::array()).size() <= 1) return {};
+  if (status->cluster.has_left || status->hosts.size() <= 1) return {};
   return fail(Errc::kRefused,
               fmt::format("{} is still a member of a cluster with other hosts. Run `kinfs leave` first, which hands "
                           "its data over to them. If they are gone, or have shut this host out, add --force",
@@ -45,7 +43,7 @@ Result<void> check_dispensable(const Launcher& launcher, const Config& config) {
 
 /// Names the last copies that a reset sets aside. Returns whether there may be any.
 bool tell_last_copies(const Config& config) {
-  const auto status = Session::open(config.socket).and_then([](Session&& open) { return open.status(); });
+  const auto status = status_at(config.socket);
   if (status && status->cluster.has_left && !status->cluster.is_excused && status->withheld == 0) return false;
   const auto last = status.and_then([&](const Status& own) {
     return count_last_copies(config.socket, {.without = {own.node.id}, .intent = CountRequest::Intent::kGiveUp},

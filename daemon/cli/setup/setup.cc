@@ -112,23 +112,18 @@ int stop_half_done(const Error& error) {
 std::vector<std::string> unseen(const std::string& socket) {
   std::vector<std::string> names;
   wait_until(kSeenMs, [&] {
-    auto session = Session::open(socket);
-    auto status = session ? session->admin("status") : Result<Json>(fail(Errc::kUnavailable, ""));
+    const auto status = status_at(socket);
     if (!status) return false;
     names.clear();
-    for (const auto& h : status->value("hosts", Json::array())) {
-      if (h.value("state", "") != "up") names.push_back(h.value("name", ""));
+    for (const auto& h : status->hosts) {
+      if (!h.is_up()) names.push_back(h.name);
     }
     return names.empty();
   });
   return names;
 }
 
-bool roams(const Config& config) {
-  auto session = Session::open(config.socket);
-  const auto status = session ? session->admin("status") : Result<Json>(fail(Errc::kUnavailable, ""));
-  return status && status->value("node", Json::object()).value("roaming", false);
-}
+bool roams(const Config& config) { return status_at(config.socket).value_or(Status()).node.roaming; }
 
 void say_how_it_works(bool is_to_roam, const Config& config, const cluster::Invitation& invitation) {
   if (is_to_roam && !roams(config)) {
@@ -186,13 +181,13 @@ int invite(const InviteOptions& options) {
   if (!session) return give_up(session.error());
   auto invited = session->admin("invite", {std::to_string(*seconds)});
   if (!invited) return give_up(invited.error());
-  const auto word = invited->value("word", "");
+  const std::string word = invited->at("word");
   const auto code = guest.empty() ? with_own_address(word) : with_dialling(*session, word, guest, numbers);
   if (!code) return give_up(code.error());
   fmt::print("{}\n", *code);
   fmt::print(stderr,
              "kinfs: with `kinfs join CODE` one host can join, until {}; keep the code secret, like a password\n",
-             kinfs::fs::as_local_time(invited->value("expires", "")));
+             kinfs::fs::as_local_time(invited->at("expires")));
   return kExitDone;
 }
 

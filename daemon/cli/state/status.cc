@@ -89,22 +89,19 @@ int ring(const RingOptions& options) {
     print_json(*r);
     return kExitDone;
   }
-  try {
-    fmt::print("{} partitions, layout {}\n\n", r->at("partitions").get<int>(),
-               r->at("layout").at("number").get<std::uint64_t>());
-    fmt::print("{:<16} {:>10} {:>10}\n", "HOST", "FIRST OF", "OWNER OF");
-    for (const auto& h : r->at("hosts")) {
-      fmt::print("{:<16} {:>10} {:>10}\n", h.value("name", "-"), h.at("first").get<int>(), h.at("owned").get<int>());
-    }
-    if (!options.key) return kExitDone;
-    const auto& key = r->at("key");
-    fmt::print("\n{}: partition {}, owners", printable(*options.key), key.at("partition").get<int>());
-    for (const auto& owner : key.at("owners")) fmt::print(" {}", owner.get<std::string>());
-    fmt::print("\n");
-    return kExitDone;
-  } catch (const Json::exception& e) {
-    return give_up_unreadable(e);
+  fmt::print("{} partitions, layout {}\n\n", r->at("partitions").get<int>(),
+             r->at("layout").at("number").get<std::uint64_t>());
+  fmt::print("{:<16} {:>10} {:>10}\n", "HOST", "FIRST OF", "OWNER OF");
+  for (const auto& h : r->at("hosts")) {
+    fmt::print("{:<16} {:>10} {:>10}\n", h.at("name").get<std::string>(), h.at("first").get<int>(),
+               h.at("owned").get<int>());
   }
+  if (!options.key) return kExitDone;
+  const auto& key = r->at("key");
+  fmt::print("\n{}: partition {}, owners", printable(*options.key), key.at("partition").get<int>());
+  for (const auto& owner : key.at("owners")) fmt::print(" {}", owner.get<std::string>());
+  fmt::print("\n");
+  return kExitDone;
 }
 
 }  // namespace kinfs::daemon

@@ -56,8 +56,7 @@ Left left_withheld(const Status& status, Session& session) {
   if (status.withheld == 0) return {};
   if (session.mount().empty()) return {withheld_words(status), true, true};
   // A mount tells no paths, but this user may have the socket too.
-  auto daemon = Session::open(socket_of_mount(session.mount(), ""));
-  auto words = withheld_words(daemon ? daemon->status().value_or(status) : status);
+  auto words = withheld_words(status_at(socket_of_mount(session.mount(), "")).value_or(status));
   return words.empty() ? Left{} : Left{std::move(words), true, true};
 }
 

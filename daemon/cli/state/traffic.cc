@@ -5,6 +5,7 @@
 #include <ctime>
 
 #include "daemon/base/numbers.h"
+#include "daemon/base/status_json.h"
 #include "daemon/cli/common/session.h"
 #include "fs/past/times.h"
 
@@ -14,10 +15,10 @@ namespace {
 constexpr std::uint64_t kLongestPauseS = 366ull * 86'400;
 
 /// Returns the status afterwards.
-Result<Json> set_line(const std::string& socket, const std::vector<std::string>& words) {
+Result<Status> set_line(const std::string& socket, const std::vector<std::string>& words) {
   auto session = Session::open(socket_path_of(socket));
   if (!session) return pass(std::move(session));
-  return session->admin("line", words);
+  return session->admin("line", words).and_then(status_from);
 }
 
 /// Returns 0 for no limit.
@@ -33,9 +34,9 @@ Result<std::int64_t> limit_in(const std::string& word) {
       fmt::format("{} is too slow for large files; the least is 1Mbit (125kB). `kinfs pause` stops all copying", word));
 }
 
-std::string limit_in_words(const Json& limit) {
-  if (limit.is_null()) return "no limit";
-  const auto rate = limit.get<double>();
+std::string limit_in_words(std::optional<std::uint64_t> limit) {
+  if (!limit) return "no limit";
+  const auto rate = static_cast<double>(*limit);
   return fmt::format("at most {:.0f} KiB/s ({:.1f} Mbit/s)", rate / 1024, rate * 8 / 1e6);
 }
 
@@ -79,13 +80,13 @@ int limit_traffic(const std::string& socket, const TrafficOptions& options) {
   }
   const auto status = set_line(socket, words);
   if (!status) return give_up(status.error());
-  const auto &send = status->at("line").at("send_limit"), &receive = status->at("line").at("receive_limit");
+  const auto &send = status->line.send_limit, &receive = status->line.receive_limit;
   fmt::print("sending    {}\nreceiving  {}\n", limit_in_words(send), limit_in_words(receive));
-  if (const auto& node = status->at("node"); !node.value("roaming", false) && !(send.is_null() && receive.is_null())) {
+  if (!status->node.roaming && (send || receive)) {
     complain(
         fmt::format("note: this is a near host, so only its traffic with roaming hosts is limited. To limit all of it, "
                     "run: kinfs nodes {} --roaming yes",
-                    node.value("name", "")));
+                    status->node.name));
   }
   return kExitDone;
 }
