@@ -702,10 +702,7 @@ int use_instance(const std::string& command, const Words& w) {
   const auto is_among = [&](std::initializer_list<const char*> all) { return std::ranges::count(all, command) != 0; };
   auto how = is_among({"leave", "reset", "replace-disk"}) ? InstanceBy::kKnownName : InstanceBy::kContext;
   if (is_among({"init", "join"}) || !w.reset.config.empty() || !w.disk.config.empty()) how = InstanceBy::kAnyName;
-  if (const auto chosen = choose_instance(w.instance, w.socket, how); !chosen) {
-    complain(chosen.error().text);
-    return kExitUsage;
-  }
+  if (const auto chosen = choose_instance(w.instance, w.socket, how); !chosen) return wrong_usage(chosen.error().text);
   // A path chooses its instance by itself.
   if (w.instance.empty() && !w.sync.path && is_among({"invite", "token", "sync", "pause", "resume", "limit", "backup"}))
     say_which_instance(w.socket);

@@ -116,8 +116,7 @@ Result<ShownTree> tree_to_show(const std::string& path, const std::string& socke
 }
 
 Result<void> open_in_browser(const std::string& link) {
-  const char* search_path = std::getenv("PATH");
-  const auto opener = find_in_path("xdg-open", search_path != nullptr ? search_path : "/usr/bin");
+  const auto opener = find_in_path("xdg-open", variable_or("PATH", "/usr/bin"));
   if (!opener) return fail(Errc::kRefused, "--open needs the program xdg-open; install it: apt install xdg-utils");
   return start_program({*opener, link}, "/dev/null").map([](const ProcessId&) {});
 }

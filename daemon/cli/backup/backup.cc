@@ -317,10 +317,8 @@ int backup(const BackupOptions& options, const std::string& socket_option) {
     chosen.repository = kept.repository;
     if (options.password_file.empty()) chosen.password_file = kept.password_file;
   }
-  if (chosen.repository.empty()) {
-    complain("name a repository, such as /mnt/disk/backup or sftp:USER@HOST:/PATH; see kinfs-backup(7)");
-    return kExitUsage;
-  }
+  if (chosen.repository.empty())
+    return wrong_usage("name a repository, such as /mnt/disk/backup or sftp:USER@HOST:/PATH; see kinfs-backup(7)");
   auto repository = checked_repository(chosen.repository);
   if (!repository) return give_up(repository.error());
   return BackupRun(chosen, socket, std::move(*status), std::move(*repository)).run();

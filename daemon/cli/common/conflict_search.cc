@@ -26,11 +26,6 @@ Result<settle::Findings> search_mount(const std::string& directory, const settle
   return std::move(*answer->mutable_findings());
 }
 
-bool is_there(const std::string& path) {
-  struct stat st {};
-  return ::lstat(path.c_str(), &st) == 0;
-}
-
 /// Follows a symbolic link at the end only if it lies outside of the mounts: a link may have siblings too.
 std::string path_in_mount(const std::string& typed) {
   const auto slash = typed.rfind('/');

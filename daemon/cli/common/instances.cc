@@ -11,12 +11,7 @@
 namespace kinfs::daemon {
 namespace {
 
-std::string variable_value(const char* name) {
-  const char* value = std::getenv(name);
-  return value != nullptr ? value : "";
-}
-
-bool names_a_socket(const std::string& option) { return !option.empty() || !variable_value("KINFS_SOCKET").empty(); }
+bool names_a_socket(const std::string& option) { return !option.empty() || !variable_or("KINFS_SOCKET").empty(); }
 
 /// Returns no name if the default instance is meant.
 std::string implied_instance(const std::vector<Instance>& all) {
@@ -61,7 +56,7 @@ std::string instance_options() {
 
 Result<void> choose_instance(const std::string& option, const std::string& socket_option, InstanceBy how) {
   if (!option.empty()) ::unsetenv("KINFS_SOCKET");
-  auto name = option.empty() ? variable_value(kInstanceVariable) : option;
+  auto name = option.empty() ? variable_or(kInstanceVariable) : option;
   const bool must_exist = how != InstanceBy::kAnyName && !names_a_socket(socket_option);
   const auto all = must_exist ? instances() : std::vector<Instance>();
   if (name.empty() && !all.empty() && all.back().name != kDefaultInstance) {

@@ -4,6 +4,7 @@
 #include <fmt/format.h>
 #include <poll.h>
 #include <signal.h>
+#include <sys/stat.h>
 #include <sys/syscall.h>
 #include <sys/wait.h>
 #include <unistd.h>
@@ -245,6 +246,16 @@ std::string absolute_path(const std::string& path) {
   auto parent = std::filesystem::weakly_canonical(p.parent_path(), error);
   if (error) parent = p.parent_path();
   return p.has_filename() ? (parent / p.filename()).string() : p.string();
+}
+
+bool is_there(const std::string& path) {
+  struct stat st {};
+  return ::lstat(path.c_str(), &st) == 0;
+}
+
+std::string variable_or(const char* name, const std::string& otherwise) {
+  const char* value = std::getenv(name);
+  return value != nullptr && *value != '\0' ? value : otherwise;
 }
 
 std::string tail_of(const std::string& file, std::size_t lines) {

@@ -61,6 +61,10 @@ Result<ProcessId> start_program(const std::vector<std::string>& argv, const std:
 
 /// Returns the absolute path without links and dots. Does not touch the last component, which may be a dead mount.
 std::string absolute_path(const std::string& path);
+/// Whether `path` exists; a symbolic link at its end is not followed. If not, errno says why.
+bool is_there(const std::string& path);
+/// Returns the value of an environment variable; `otherwise` if it is unset or empty.
+std::string variable_or(const char* name, const std::string& otherwise = "");
 /// Returns the last `lines` lines of a file.
 std::string tail_of(const std::string& file, std::size_t lines);
 

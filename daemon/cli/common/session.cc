@@ -65,10 +65,8 @@ std::string why_it_is_down(const std::string& socket) {
 }  // namespace
 
 std::string socket_path_of(const std::string& option) {
-  if (!option.empty()) return option;
-  const char* from_environment = std::getenv("KINFS_SOCKET");
-  if (from_environment != nullptr && *from_environment != '\0') return from_environment;
-  return usual_socket();
+  const auto named = option.empty() ? variable_or("KINFS_SOCKET") : option;
+  return named.empty() ? usual_socket() : named;
 }
 
 std::optional<std::string> usual_mount(const std::string& socket_option) {
@@ -106,6 +104,11 @@ void complain(const std::string& words) { fmt::print(stderr, "kinfs: {}\n", word
 int give_up(const Error& error) {
   complain(error.text);
   return exit_code_of(error.code);
+}
+
+int wrong_usage(const std::string& words) {
+  complain(words);
+  return kExitUsage;
 }
 
 void print_json(const Json& json) {

@@ -40,6 +40,8 @@ Result<settle::Answer> call_mount_at(const std::string& directory, const settle:
 void complain(const std::string& words);
 /// Prints the error in the same way, and returns the exit code.
 int give_up(const Error& error);
+/// Prints in the same way what is wrong with the command line, and returns kExitUsage.
+int wrong_usage(const std::string& words);
 /// Prints one line of JSON on standard output. Bytes that are not UTF-8 appear as U+FFFD.
 void print_json(const Json& json);
 

@@ -20,11 +20,6 @@ constexpr std::pair<std::string_view, const char*> kMergeTools[] = {
     {"meld", R"("$LOCAL" "$BASE" "$REMOTE" --output "$MERGED")"},
     {"vimdiff", R"("$MERGED" "$LOCAL" "$REMOTE")"}};
 
-std::string variable_or(const char* name, const std::string& otherwise) {
-  const char* value = std::getenv(name);
-  return value != nullptr && *value != '\0' ? value : otherwise;
-}
-
 /// Paths reach the shell as variables, so no name of a file is ever read as a command.
 std::string merge_command(const std::string& tool) {
   if (tool.empty()) {

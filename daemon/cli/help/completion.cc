@@ -157,10 +157,9 @@ int print_completion_script(const std::string& shell) {
                        : shell == "zsh"  ? kZshScript
                        : shell == "fish" ? kFishScript
                                          : nullptr;
-  if (script == nullptr) {
-    complain(fmt::format("there is no completion for the shell '{}'; name bash, zsh or fish", printable(shell)));
-    return kExitUsage;
-  }
+  if (script == nullptr)
+    return wrong_usage(
+        fmt::format("there is no completion for the shell '{}'; name bash, zsh or fish", printable(shell)));
   fmt::print("{}", script);
   return kExitDone;
 }

@@ -91,9 +91,8 @@ int refuse_topic(const CommandOutline& parent, const std::string& path, const st
   std::vector<std::string> names(parent.commands.size());
   std::ranges::transform(parent.commands, names.begin(), &CommandOutline::name);
   const auto near = nearest_name(word, names);
-  complain(fmt::format("there is no command{0} {1}{2}; see `kinfs help{0}`", path, printable(word),
-                       near.empty() ? "" : " (did you mean " + near + "?)"));
-  return kExitUsage;
+  return wrong_usage(fmt::format("there is no command{0} {1}{2}; see `kinfs help{0}`", path, printable(word),
+                                 near.empty() ? "" : " (did you mean " + near + "?)"));
 }
 
 }  // namespace

@@ -20,8 +20,6 @@ namespace {
 using Path = std::filesystem::path;
 using settle::RestoreLine;
 
-bool is_there(const Path& path) { return ::faccessat(AT_FDCWD, path.c_str(), F_OK, AT_SYMLINK_NOFOLLOW) == 0; }
-
 std::int64_t wall_now_ns() {
   return std::chrono::nanoseconds(std::chrono::system_clock::now().time_since_epoch()).count();
 }
@@ -258,7 +256,7 @@ int restore(const RestoreOptions& options) {
     fixed.at = fs::exact_time(*time_ns);
   const auto plan = restore_plan(fixed, *path);
   if (const int code = end_reading(*path, *first, kExitDone); code != kExitDone) return code;
-  if (!plan && plan.error().code == Errc::kInvalid) return complain(plan.error().text), kExitUsage;
+  if (!plan && plan.error().code == Errc::kInvalid) return wrong_usage(plan.error().text);
   if (!plan) return give_up(plan.error());
   if (!options.stamp.empty() && options.stamp != plan->stamp())
     return give_up({Errc::kRefused, "a file has changed meanwhile, so nothing was restored; look at it again"});

@@ -63,10 +63,8 @@ std::string state_words_of(const fs::Snapshot& one, bool is_partial) {
 }  // namespace
 
 int create_snapshot(const SnapshotOptions& options, const std::string& socket) {
-  if (const auto good = fs::check_snapshot_name(options.name); !good) {
-    complain(pasteable(options.name) + ": " + good.error().text);
-    return kExitUsage;
-  }
+  if (const auto good = fs::check_snapshot_name(options.name); !good)
+    return wrong_usage(pasteable(options.name) + ": " + good.error().text);
   settle::HistoryCall call;
   call.set_create_snapshot(options.name);
   const auto made = ask_snapshots(options, socket, call);

@@ -128,10 +128,7 @@ int write(const KvOptions& options, bool remove) {
   std::optional<ContextToken> token;
   if (options.context) {
     auto given = decode_token(*options.context, place->row);
-    if (!given) {
-      complain("--context: " + given.error().text);
-      return kExitUsage;
-    }
+    if (!given) return wrong_usage("--context: " + given.error().text);
     token = std::move(*given);
   }
   KeyChange change{.verb = remove ? KeyChange::Verb::kRemove : KeyChange::Verb::kPut};

@@ -73,10 +73,8 @@ void note_hosts_away(const Status& status) {
 }  // namespace
 
 int token_create(const std::string& socket, const TokenOptions& options) {
-  if (const auto good = check_name(options.name, "a token's name"); !good && !options.name.empty()) {
-    complain(good.error().text);
-    return kExitUsage;
-  }
+  if (const auto good = check_name(options.name, "a token's name"); !good && !options.name.empty())
+    return wrong_usage(good.error().text);
   auto table = read_tokens(socket);
   if (!table) return give_up(table.error());
   for (const auto& name : options.volumes) {

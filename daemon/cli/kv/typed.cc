@@ -128,10 +128,8 @@ int set_del(const TypedOptions& options) { return remove(options, Holds::kSets);
 
 int counter_add(const TypedOptions& options) {
   const auto again = event_of(options.event);
-  if (!options.event.empty() && !again) {
-    complain("--event: give the id that a failed `kinfs counter add` printed");
-    return kExitUsage;
-  }
+  if (!options.event.empty() && !again)
+    return wrong_usage("--event: give the id that a failed `kinfs counter add` printed");
   auto found = find(options, Holds::kCounters, /*writes=*/true);
   if (!found) return give_up(found.error());
   // For the row, a second try is another write, with another base. Only the counter must see the same event.

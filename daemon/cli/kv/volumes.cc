@@ -1,6 +1,5 @@
 #include "daemon/cli/kv/volumes.h"
 
-#include <fmt/chrono.h>
 #include <fmt/format.h>
 
 #include <unistd.h>
@@ -77,10 +76,7 @@ Result<void> create_for_files(Session& session, const VolumeOptions& options, co
 }
 
 int change(const VolumeOptions& options, VolumesRequest::Change what, Type type) {
-  if (auto good = check_name(options.name, "a volume's name"); !good) {
-    complain(good.error().text);
-    return kExitUsage;
-  }
+  if (auto good = check_name(options.name, "a volume's name"); !good) return wrong_usage(good.error().text);
   auto session = Session::open(socket_path_of(options.socket));
   if (!session) return give_up(session.error());
   const auto with_files = file_volumes(*session);
@@ -138,11 +134,6 @@ Result<void> remove_named(Session& session, const VolumeOptions& options) {
   return fail(Errc::kNotFound, fmt::format("there is no volume {}; see `kinfs volume list`", printable(options.name)));
 }
 
-std::string created(const Volume& volume) {
-  if (volume.created == Said{}) return "";
-  return fmt::format("{:%Y-%m-%dT%H:%M:%S}Z", fmt::gmtime(volume.created.hlc.physical_ms() / 1000));
-}
-
 }  // namespace
 
 int volume_create(const VolumeOptions& options) {
@@ -180,11 +171,10 @@ int volume_list(const VolumeOptions& options) {
     print_json({{"name", name}, {"kind", "fs"}, {"values", "files"}, {"created", nullptr}});
   }
   for (const auto& v : *volumes) {
-    const auto time = created(v);
     print_json({{"name", v.name},
                 {"kind", "kv"},
                 {"values", std::string(crdt::name_of(v.type))},
-                {"created", time.empty() ? Json() : Json(time)}});
+                {"created", v.created == Said{} ? Json() : Json(utc_time(v.created.hlc.physical_ms()))}});
   }
   return kExitDone;
 }

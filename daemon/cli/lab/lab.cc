@@ -11,6 +11,7 @@
 #include <filesystem>
 #include <random>
 
+#include "daemon/cli/common/conflict_search.h"
 #include "daemon/cli/common/mounts.h"
 #include "daemon/cli/common/session.h"
 #include "daemon/cli/lab/lab_hosts.h"
@@ -32,23 +33,12 @@ std::string random_hex() {
   return to_hex(bytes);
 }
 
-/// Quotes a word for a shell, if necessary.
-std::string shell_word(const std::string& s) {
-  const bool plain = !s.empty() && s.find_first_not_of(
-                                       "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789"
-                                       "/._-+=:,@") == std::string::npos;
-  if (plain) return s;
-  std::string out = "'";
-  for (const char c : s) out += c == '\'' ? std::string("'\\''") : std::string(1, c);
-  return out + "'";
-}
-
 /// Makes the directory, or checks that it is empty. Returns whether it was made.
 Result<bool> take_directory(const std::string& directory) {
   if (::mkdir(directory.c_str(), 0755) == 0) return true;
   if (errno == ENOENT) {
     return fail(Errc::kRefused, fmt::format("cannot make {}: its parent folder does not exist; mkdir -p {}", directory,
-                                            shell_word(stdfs::path(directory).parent_path())));
+                                            pasteable(stdfs::path(directory).parent_path().native())));
   }
   if (errno != EEXIST) return fail(Errc::kRefused, fmt::format("cannot make {}: {}", directory, std::strerror(errno)));
   std::error_code error;
@@ -262,7 +252,7 @@ int lab_up(const std::string& word, int nodes, bool roaming, int metrics_port, i
   }
   give_to_who_asked(*lab);
   print_hosts(*lab);
-  const auto d = shell_word(directory);
+  const auto d = pasteable(directory);
   fmt::print(
       "\nTry:\n"
       "  echo hello > {0}/1/hello.txt; cat {0}/{1}/hello.txt\n"
@@ -305,10 +295,7 @@ int lab_cut(const std::string& directory, const std::vector<std::string>& words)
   std::vector<std::string> names;
   for (const auto& word : words) {
     auto host = host_of(*lab, word);
-    if (!host) {
-      complain(host.error().text);
-      return kExitUsage;
-    }
+    if (!host) return wrong_usage(host.error().text);
     names.push_back((*host)->name);
   }
   lab->cut.insert(names.begin(), names.end());
@@ -333,17 +320,14 @@ int lab_kill(const std::string& directory, const std::string& word, bool daemon_
   auto lab = LabState::open(absolute_path(directory));
   if (!lab) return give_up(lab.error());
   auto host = host_of(*lab, word);
-  if (!host) {
-    complain(host.error().text);
-    return kExitUsage;
-  }
+  if (!host) return wrong_usage(host.error().text);
   const bool was = runs((*host)->daemon) || (!daemon_only && runs((*host)->mount));
   if (!daemon_only) {
     if (auto killed = kill_mount(*lab, **host); !killed) return give_up(killed.error());
   }
   if (auto killed = kill_daemon(*lab, **host); !killed) return give_up(killed.error());
   fmt::print("{}{} {}; `kinfs lab start {} {}` brings it back\n", daemon_only ? "the daemon of " : "", (*host)->name,
-             was ? "is dead" : "was dead already", shell_word(lab->directory), word);
+             was ? "is dead" : "was dead already", pasteable(lab->directory), word);
   return kExitDone;
 }
 
@@ -351,10 +335,7 @@ int lab_start(const std::string& directory, const std::string& word) {
   auto lab = LabState::open(absolute_path(directory));
   if (!lab) return give_up(lab.error());
   auto host = host_of(*lab, word);
-  if (!host) {
-    complain(host.error().text);
-    return kExitUsage;
-  }
+  if (!host) return wrong_usage(host.error().text);
   catch_interrupts();
   const bool was = runs((*host)->daemon) && runs((*host)->mount);
   if (!runs((*host)->mount)) {

@@ -13,9 +13,7 @@
 #include <cerrno>
 #include <cstring>
 #include <filesystem>
-#include <fstream>
 #include <nlohmann/json.hpp>
-#include <sstream>
 #include <utility>
 
 #include "daemon/base/config.h"
@@ -51,11 +49,8 @@ ProcessId process_from(const Json& j) {
 }
 
 Result<Json> read_json(const std::string& file) {
-  std::ifstream in(file, std::ios::binary);
-  std::ostringstream text;
-  text << in.rdbuf();
-  auto json = Json::parse(text.str(), nullptr, false);
-  if (!in || json.is_discarded() || !json.is_object()) {
+  auto json = Json::parse(read_small(file), nullptr, false);
+  if (!json.is_object()) {
     return fail(Errc::kCorrupt, fmt::format("{} cannot be read: end the lab's processes by hand, then remove {}", file,
                                             stdfs::path(file).parent_path().string()));
   }

@@ -391,10 +391,7 @@ int local(const LocalOptions& options) {
   }
   if (options.list)
     return at_path_or_mounts(options.path, [&](const std::string& top) { return list_and_check(top, options.json); });
-  if (!options.path) {
-    complain("local needs a folder in a mount, or --list");
-    return kExitUsage;
-  }
+  if (!options.path) return wrong_usage("local needs a folder in a mount, or --list");
   const auto path = resolved_in_mount(*options.path);
   if (!path) return give_up(path.error());
   return options.names.empty() ? change_side(*path, !options.undo) : change_rules(*path, options);

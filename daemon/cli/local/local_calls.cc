@@ -20,7 +20,8 @@ Result<std::string> resolved_in_mount(const std::string& given) {
   if (error) return fail(Errc::kRefused, fmt::format("'{}': {}", printable(given), error.message()));
   if (path.size() > 1 && path.back() == '/') path.pop_back();
   if (mount_above(path)) return path;
-  return fail(Errc::kRefused, fmt::format("{} lies in no mount of kinfs; name a folder in one", printable(path)));
+  return fail(Errc::kRefused,
+              fmt::format("{} lies in no mount of kinfs; name a file or folder in one", printable(path)));
 }
 
 int visit_shared_folders(const Result<OpenPath>& top, const FolderVisit& visit) {

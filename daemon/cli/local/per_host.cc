@@ -249,10 +249,7 @@ int per_host(const PerHostOptions& options) {
   const auto print = [&](const OpenPath& folder) { return print_own_files(folder, options.json); };
   const auto list = [&](const std::string& top) { return visit_shared_folders(OpenPath::folder(top), print); };
   if (options.list) return at_path_or_mounts(options.path, list);
-  if (!options.path) {
-    complain("per-host needs a file in a mount, or --list");
-    return kExitUsage;
-  }
+  if (!options.path) return wrong_usage("per-host needs a file in a mount, or --list");
   // A rule is about a name, also if that is a symbolic link.
   const std::filesystem::path given = *options.path;
   const bool is_name = options.names.empty() && given.has_filename() && !given.filename().native().ends_with('.');

@@ -24,17 +24,10 @@ struct PinnedPlace {
 /// Follows symbolic links. The path need not be there.
 Result<PinnedPlace> place_of(const PinOptions& options) {
   if (!options.path) return PinnedPlace{socket_path_of(options.socket), "", "/"};
-  std::error_code error;
-  auto path = std::filesystem::absolute(*options.path, error).string();
-  if (!error) path = std::filesystem::weakly_canonical(path, error).string();
-  if (error) return fail(Errc::kRefused, fmt::format("'{}': {}", printable(*options.path), error.message()));
-  if (path.size() > 1 && path.back() == '/') path.pop_back();
-  const auto mounted = mount_above(path);
-  if (!mounted) {
-    return fail(Errc::kRefused,
-                fmt::format("{} lies in no mount of kinfs; name a file or folder in one", printable(path)));
-  }
-  const auto& top = mounted->directory;
+  auto resolved = resolved_in_mount(*options.path);
+  if (!resolved) return pass(std::move(resolved));
+  const auto& path = *resolved;
+  const auto top = mount_above(path).value_or(fs::Mounted{}).directory;
   return PinnedPlace{socket_of_mount(top, options.socket), top,
                      kinfs::fs::path_prefix_of(volume_at(top)) + (path == top ? "/" : path.substr(top.size()))};
 }
@@ -97,10 +90,7 @@ Result<std::string> set_eviction(const PinOptions& options) {
 }
 
 int evict(const PinOptions& options) {
-  if (!options.path && !options.list) {
-    complain("evict needs a file or folder in a mount, or --list");
-    return kExitUsage;
-  }
+  if (!options.path && !options.list) return wrong_usage("evict needs a file or folder in a mount, or --list");
   const auto place = place_of(options);
   if (!place) return give_up(place.error());
   if (options.list) return list_pins(*place, &Status::OwnCopy::evictions, options.json);
@@ -125,10 +115,7 @@ int evict(const PinOptions& options) {
 }
 
 int pin(const PinOptions& options) {
-  if (!options.path && !options.list) {
-    complain("pin needs a file or folder in a mount, or --list");
-    return kExitUsage;
-  }
+  if (!options.path && !options.list) return wrong_usage("pin needs a file or folder in a mount, or --list");
   if (options.list) {
     const auto place = place_of(options);
     return place ? list_pins(*place, &Status::OwnCopy::pins, options.json) : give_up(place.error());

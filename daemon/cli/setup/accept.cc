@@ -73,7 +73,7 @@ Result<std::vector<WithheldChange>> changes_to_accept(Session& session, const Wa
 
 int accept_changes(const WalkOptions& where, const AcceptOptions& options) {
   if (where.path.has_value() == options.all)
-    return complain("accept needs either a file or folder in a mount, or --all"), kExitUsage;
+    return wrong_usage("accept needs either a file or folder in a mount, or --all");
   const auto start = start_of_walk(where);
   if (!start)
     return give_up({Errc::kRefused, pasteable(*where.path) + " lies in no mount of kinfs; name a path in one"});

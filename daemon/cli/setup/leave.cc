@@ -176,7 +176,7 @@ int leave(const LeaveOptions& options) {
   const auto socket = socket_path_of(options.socket);
   if (!options.stolen.empty()) return shut_out(socket, options.stolen);
   const bool self_leaves = options.lost.empty();
-  if (self_leaves && options.force) return complain("--force requires --lost"), kExitUsage;
+  if (self_leaves && options.force) return wrong_usage("--force requires --lost");
   if (self_leaves) {
     if (const auto mounted = mounted_through(socket); !mounted.empty()) {
       return give_up(

@@ -127,15 +127,12 @@ int change(const NodesOptions& options, Session& session, const Json& ring, cons
 int nodes(const NodesOptions& options) {
   const bool changes = options.weight || options.zone || options.roaming;
   if (changes == options.host.empty()) {
-    complain(changes ? "name the host to change, as in `kinfs nodes HOST --weight 2`"
-                     : "say what to change: --weight, --zone, or --roaming");
-    return kExitUsage;
+    return wrong_usage(changes ? "name the host to change, as in `kinfs nodes HOST --weight 2`"
+                               : "say what to change: --weight, --zone, or --roaming");
   }
   if (options.zone && !options.zone->empty()) {
-    if (auto good = check_name(*options.zone, "a zone's name"); !good) {
-      complain("--zone: " + good.error().text);
-      return kExitUsage;
-    }
+    if (auto good = check_name(*options.zone, "a zone's name"); !good)
+      return wrong_usage("--zone: " + good.error().text);
   }
   const auto socket = socket_path_of(options.socket);
   auto session = Session::open(socket);

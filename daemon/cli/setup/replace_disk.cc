@@ -287,7 +287,7 @@ int replace_disk(const ReplaceDiskOptions& options, const std::string& socket) {
   } else if (const auto invitation = invitation_of(options.code)) {
     done = change.refill(*invitation, options.force);
   } else {
-    return complain(invitation.error().text), kExitUsage;
+    return wrong_usage(invitation.error().text);
   }
   if (done) done = change.start();
   return done ? kExitDone : give_up(done.error());

@@ -166,16 +166,15 @@ int init(const InitOptions& options) {
 int invite(const InviteOptions& options) {
   const auto seconds = parse_duration_s(options.valid);
   if (!seconds) {
-    complain(fmt::format("--valid {} is not a duration; write numbers with units, such as 30min, 1h30m, 2d or 1w",
-                         printable(options.valid)));
-    return kExitUsage;
+    return wrong_usage(
+        fmt::format("--valid {} is not a duration; write numbers with units, such as 30min, 1h30m, 2d or 1w",
+                    printable(options.valid)));
   }
   const auto guest = options.dial.empty() ? "" : full_address(options.dial, parse_address(Config().listen)->second);
   const auto numbers = check_dialled(guest) ? cluster::numeric_addresses(guest) : std::vector<std::string>();
   if (!guest.empty() && numbers.empty()) {
-    complain(fmt::format("--dial {} names no host; give the new host's name or address, as HOST or HOST:PORT",
-                         printable(options.dial)));
-    return kExitUsage;
+    return wrong_usage(fmt::format("--dial {} names no host; give the new host's name or address, as HOST or HOST:PORT",
+                                   printable(options.dial)));
   }
   auto session = Session::open(socket_path_of(options.socket));
   if (!session) return give_up(session.error());
@@ -193,10 +192,7 @@ int invite(const InviteOptions& options) {
 
 int join(const JoinOptions& options) {
   auto invitation = invitation_of(options.word);
-  if (!invitation) {
-    complain(invitation.error().text);
-    return kExitUsage;
-  }
+  if (!invitation) return wrong_usage(invitation.error().text);
   auto wanted = options.host;
   if (wanted.address.empty()) wanted.address = invitation->dials;
   auto host = NewHost::look(wanted);

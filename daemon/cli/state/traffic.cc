@@ -47,9 +47,8 @@ int pause_traffic(const std::string& socket, const TrafficOptions& options) {
   if (options.duration) {
     const auto seconds = parse_duration_s(*options.duration).value_or(0);
     if (seconds == 0 || seconds > kLongestPauseS) {
-      complain(fmt::format("--for takes a time of up to a year, such as 30min or 2h, not '{}'",
-                           printable(*options.duration)));
-      return kExitUsage;
+      return wrong_usage(fmt::format("--for takes a time of up to a year, such as 30min or 2h, not '{}'",
+                                     printable(*options.duration)));
     }
     until_s = std::time(nullptr) + static_cast<std::time_t>(seconds);
   }
@@ -72,10 +71,7 @@ int limit_traffic(const std::string& socket, const TrafficOptions& options) {
   for (const auto& [way, own] : {std::pair{"send", options.send}, std::pair{"receive", options.receive}}) {
     if (!own && !options.both) continue;
     const auto rate = limit_in(own ? *own : *options.both);
-    if (!rate) {
-      complain(rate.error().text);
-      return kExitUsage;
-    }
+    if (!rate) return wrong_usage(rate.error().text);
     words.push_back(fmt::format("{}={}", way, *rate));
   }
   const auto status = set_line(socket, words);

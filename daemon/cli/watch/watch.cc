@@ -1,7 +1,6 @@
 #include "daemon/cli/watch/watch.h"
 
 #include <fcntl.h>
-#include <fmt/chrono.h>
 #include <fmt/format.h>
 #include <poll.h>
 #include <signal.h>
@@ -30,11 +29,6 @@ namespace {
 constexpr int kGatherEventsMs = 100;             // one save raises several events
 constexpr std::int64_t kConflictRestsMs = 1500;  // menders may still rename or discard a new sibling
 constexpr std::array kEventWords{"created", "changed", "removed", "moved", "conflict", "overflow", "mass-change"};
-
-bool is_present(const std::string& path) {
-  struct stat found {};
-  return ::lstat(path.c_str(), &found) == 0;
-}
 
 /// Returns the path of which `path` is a sibling; `path` itself if it is none.
 std::string plain_path_of(const std::string& path) {
@@ -66,7 +60,7 @@ class NewConflicts {
     const auto plain = plain_path_of(event.path);
     if (event.kind != TreeEvent::Kind::kCreated || plain == event.path) return;
     if (fs::is_lock_name(plain.substr(plain.rfind('/') + 1))) return;
-    const auto unit = fs::unit_of(plain, is_present);
+    const auto unit = fs::unit_of(plain, is_there);
     auto& conflict = waiting_[unit ? unit->path : plain];
     conflict.siblings.insert(event.path);
     conflict.due_ms = detail::mono_now_ms() + kConflictRestsMs;
@@ -75,7 +69,7 @@ class NewConflicts {
     std::erase_if(waiting_, [&](const auto& entry) {
       const auto& [siblings, due_ms] = entry.second;
       if (due_ms > detail::mono_now_ms()) return false;
-      const auto sibling = std::ranges::find_if(siblings, is_present);
+      const auto sibling = std::ranges::find_if(siblings, is_there);
       if (sibling != siblings.end()) out->push_back({TreeEvent::Kind::kConflict, entry.first, *sibling});
       return true;
     });
@@ -141,7 +135,7 @@ bool report_event(const TreeEvent& event, const WatchOptions& options) {
   const bool is_move = event.kind == TreeEvent::Kind::kMoved;
   if (options.json) {
     Json line{{"event", word}, {"path", event.path}};
-    line["time"] = fmt::format("{:%Y-%m-%dT%H:%M:%S}Z", fmt::gmtime(std::time(nullptr)));
+    line["time"] = utc_time(std::time(nullptr) * 1000);
     if (!event.other.empty()) line[is_move ? "from" : "sibling"] = event.other;
     if (!event.undo.empty()) line.update({{"words", event.words}, {"undo", event.undo}});
     print_json(line);
@@ -211,14 +205,10 @@ int follow_tree(TreeWatch& tree, const MountWatch& mount, NewMassChanges& masses
 }  // namespace
 
 int watch(const WatchOptions& options) {
-  if (options.command && options.command->empty()) {
-    complain("--exec needs a command, such as: --exec 'echo \"$KINFS_EVENT\" \"$KINFS_PATH\"'");
-    return kExitUsage;
-  }
-  if (options.path && options.path->empty()) {
-    complain("PATH is empty; name a file or folder, or leave it out");
-    return kExitUsage;
-  }
+  if (options.command && options.command->empty())
+    return wrong_usage("--exec needs a command, such as: --exec 'echo \"$KINFS_EVENT\" \"$KINFS_PATH\"'");
+  if (options.path && options.path->empty())
+    return wrong_usage("PATH is empty; name a file or folder, or leave it out");
   const auto path = path_to_watch(options.path);
   if (!path) return give_up(path.error());
   if (struct statvfs mount{}; ::statvfs(path->c_str(), &mount) == 0 && (mount.f_flag & ST_RDONLY) != 0) {
