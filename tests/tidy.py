@@ -81,7 +81,7 @@ ADAPTERS = {  # start of an include -> the files that may
 CLI_FOLDERS = {
     "common": "", "tree": "", "watch": "tree", "ignore": "tree", "local": "tree ignore", "pins": "local",
     "conflicts": "tree ignore", "history": "tree local", "import": "tree ignore local pins",
-    "export": "tree local import", "setup": "", "state": "", "kv": "", "lab": "", "help": "",
+    "export": "tree local import", "setup": "", "state": "", "kv": "", "lab": "setup", "help": "",
     "backup": "tree local setup kv", "desktop": "tree conflicts setup",
 }
 

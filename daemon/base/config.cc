@@ -49,12 +49,6 @@ std::size_t edit_distance(std::string_view a, std::string_view b) {
   return d[a.size()][b.size()];
 }
 
-std::string lower(std::string_view s) {
-  std::string out(s);
-  std::transform(out.begin(), out.end(), out.begin(), [](unsigned char c) { return std::tolower(c); });
-  return out;
-}
-
 std::string join(const std::vector<std::string>& words) { return fmt::format("{}", fmt::join(words, ", ")); }
 
 bool good_name(const std::string& name) {
@@ -526,13 +520,13 @@ std::size_t find_deep_key(std::string_view text) {
 std::string nearest_name(std::string_view word, const std::vector<std::string>& known) {
   // A word this long is like no name, and its table of distances would be large.
   if (word.size() > 256) return "";
-  const std::string w = lower(word);
+  const std::string w = in_small_letters(word);
   std::string best;
   std::size_t best_distance = 1 + std::max<std::size_t>(1, w.size() / 3);
   for (const auto& name : known) {
     // Very short names are similar to almost any word, so they may differ only in case.
-    if (name.size() <= 2 && lower(name) != w) continue;
-    const auto distance = edit_distance(w, lower(name));
+    if (name.size() <= 2 && in_small_letters(name) != w) continue;
+    const auto distance = edit_distance(w, in_small_letters(name));
     if (distance < best_distance) {
       best_distance = distance;
       best = name;
@@ -541,7 +535,7 @@ std::string nearest_name(std::string_view word, const std::vector<std::string>& 
   // Otherwise accept a word that is the beginning of exactly one name.
   if (!best.empty() || w.size() < 3) return best;
   for (const auto& name : known) {
-    if (!lower(name).starts_with(w)) continue;
+    if (!in_small_letters(name).starts_with(w)) continue;
     if (!best.empty()) return "";
     best = name;
   }

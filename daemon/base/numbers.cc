@@ -21,8 +21,7 @@ std::string_view take_while(std::string_view& text, Belongs belongs) {
 
 /// Returns 0 for a word that is no unit.
 std::uint64_t seconds_in_unit(std::string_view word) {
-  std::string unit(word);
-  std::transform(unit.begin(), unit.end(), unit.begin(), [](unsigned char c) { return std::tolower(c); });
+  const auto unit = in_small_letters(word);
   const auto is = [&unit](const char* letter, std::initializer_list<std::string> names) {
     return unit == letter || std::any_of(names.begin(), names.end(),
                                          [&](const auto& name) { return unit == name || unit == name + 's'; });
@@ -35,6 +34,12 @@ std::uint64_t seconds_in_unit(std::string_view word) {
 }
 
 }  // namespace
+
+std::string in_small_letters(std::string_view text) {
+  std::string out(text);
+  for (char& c : out) c = static_cast<char>(std::tolower(static_cast<unsigned char>(c)));
+  return out;
+}
 
 std::optional<std::int64_t> parse_decimal(std::string_view word) {
   if (word.starts_with('+') && !word.starts_with("+-")) word.remove_prefix(1);

@@ -8,6 +8,9 @@
 
 namespace kinfs::daemon {
 
+/// Changes only the letters of ASCII.
+std::string in_small_letters(std::string_view text);
+
 /// Reads digits with an optional sign. Returns nullopt for any other text, and for a number beyond 64 bits.
 std::optional<std::int64_t> parse_decimal(std::string_view word);
 

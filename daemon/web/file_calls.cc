@@ -33,14 +33,10 @@ Result<std::vector<FolderName>> sorted_names(const std::string& folder, const st
   }
   errno = error.value();
   if (error) return failure_at("list", folder);
-  const auto lower = [](std::string name) {
-    for (auto& letter : name) letter = static_cast<char>(std::tolower(static_cast<unsigned char>(letter)));
-    return name;
-  };
   std::vector<std::pair<std::string, FolderName>> keyed;
   keyed.reserve(out.size());
   for (auto& one : out)
-    keyed.emplace_back((one.is_file ? "1/" : "0/") + lower(one.name) + "/" + one.name, std::move(one));
+    keyed.emplace_back((one.is_file ? "1/" : "0/") + in_small_letters(one.name) + "/" + one.name, std::move(one));
   std::ranges::sort(keyed,
                     [](const auto& a, const auto& b) { return ::strverscmp(a.first.c_str(), b.first.c_str()) < 0; });
   std::ranges::transform(keyed, out.begin(), [](auto& one) { return std::move(one.second); });

@@ -8,16 +8,6 @@
 namespace kinfs::daemon {
 namespace {
 
-const char* version_state(fs::Fate fate) {
-  using enum fs::Fate;
-  return fate == kLive        ? "current"
-         : fate == kRemoved   ? "removed"
-         : fate == kDiscarded ? "discarded"
-         : fate == kMoved     ? "moved"
-         : fate == kOrphaned  ? "orphaned"
-                              : "replaced";
-}
-
 Result<std::vector<std::string>> names_without_link(const std::filesystem::path& folder) {
   if (std::error_code ignored; std::filesystem::is_symlink(folder, ignored)) {
     return fail(Errc::kInvalid, printable(folder.string()) + " is a symbolic link");
@@ -36,7 +26,7 @@ Result<Json> file_history(const PastPath& path) {
                     {"host", note->host},
                     {"time", page_time(note->came_ns)},
                     {"size", note->size},
-                    {"state", version_state(note->fate)}});
+                    {"state", fate_word(note->fate)}});
   }
   return Json{{"count", names->size()}, {"versions", std::move(list)}};
 }

@@ -7,6 +7,7 @@
 #include <array>
 
 #include "daemon/cli/common/mounts.h"
+#include "daemon/cli/common/process.h"
 #include "daemon/cli/tree/file_copy.h"
 
 namespace kinfs::daemon {

@@ -3,7 +3,6 @@
 #include <fmt/format.h>
 
 #include <cctype>
-#include <chrono>
 
 #include "daemon/cli/common/conflict_search.h"
 #include "daemon/cli/common/mounts.h"
@@ -30,10 +29,6 @@ std::string percent_encoded(std::string_view bytes) {
     out += is_plain ? std::string(1, static_cast<char>(c)) : fmt::format("%{:02X}", c);
   }
   return out;
-}
-
-std::int64_t wall_clock_ns() {
-  return std::chrono::nanoseconds(std::chrono::system_clock::now().time_since_epoch()).count();
 }
 
 std::string ShownTree::for_page(const std::string& whole) const {

@@ -44,7 +44,6 @@ std::string socket_of(const ShownTree& tree);
 std::string percent_encoded(std::string_view bytes);
 inline std::int64_t page_time(std::int64_t time_ns) { return time_ns / 1'000'000; }
 inline std::int64_t page_time(const timespec& time) { return time.tv_sec * 1000 + page_time(time.tv_nsec); }
-std::int64_t wall_clock_ns();
 
 /// Runs a command of this program, and returns {message} with its output. Fails with that output as the text.
 Result<Json> run_own_command(std::vector<std::string> arguments);

@@ -30,13 +30,9 @@ namespace kinfs::daemon {
 namespace {
 
 std::vector<std::string> arguments_of(pid_t pid) {
-  const auto line = read_small(fmt::format("/proc/{}/cmdline", pid));
+  std::istringstream line(read_small(fmt::format("/proc/{}/cmdline", pid)));
   std::vector<std::string> args;
-  for (std::size_t at = 0; at < line.size();) {
-    const auto end = std::min(line.find('\0', at), line.size());
-    args.push_back(line.substr(at, end - at));
-    at = end + 1;
-  }
+  for (std::string word; std::getline(line, word, '\0');) args.push_back(word);
   return args;
 }
 

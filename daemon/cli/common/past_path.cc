@@ -75,6 +75,16 @@ std::filesystem::path path_along(std::filesystem::path mount, const std::vector<
   return mount;
 }
 
+const char* fate_word(fs::Fate fate) {
+  using enum fs::Fate;
+  return fate == kLive        ? "current"
+         : fate == kRemoved   ? "removed"
+         : fate == kDiscarded ? "discarded"
+         : fate == kMoved     ? "moved"
+         : fate == kOrphaned  ? "orphaned"
+                              : "replaced";
+}
+
 std::optional<fs::VersionNote> version_note(const std::string& path) {
   Bytes value(1024, '\0');
   const auto size = ::lgetxattr(path.c_str(), fs::kVersionXattr, value.data(), value.size());

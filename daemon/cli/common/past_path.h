@@ -33,6 +33,8 @@ Result<PastAnswer> begin_reading(const PastPath& path);
 int end_reading(const PastPath& path, const PastAnswer& first, int exit_code);
 /// Returns the path of the last directory of `way`, in the mount at `mount`.
 std::filesystem::path path_along(std::filesystem::path mount, const std::vector<fs::DirectoryName>& way);
+/// Returns the word that `kinfs log` and the page show for a version, such as "removed".
+const char* fate_word(fs::Fate fate);
 /// Returns the note of a file below .kinfs.
 std::optional<fs::VersionNote> version_note(const std::string& path);
 

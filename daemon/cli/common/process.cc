@@ -14,6 +14,7 @@
 #include <atomic>
 #include <cerrno>
 #include <charconv>
+#include <chrono>
 #include <climits>
 #include <cstring>
 #include <filesystem>
@@ -65,6 +66,10 @@ Result<pid_t> spawn(const std::vector<std::string>& argv, const ProgramTerms& te
 }
 
 }  // namespace
+
+std::int64_t wall_clock_ns() {
+  return std::chrono::nanoseconds(std::chrono::system_clock::now().time_since_epoch()).count();
+}
 
 std::string read_small(const std::string& file) {
   std::ifstream in(file, std::ios::binary);

@@ -76,6 +76,8 @@ void catch_interrupts();
 bool interrupted();
 void forget_interrupts();
 
+/// Returns the nanoseconds since 1970.
+std::int64_t wall_clock_ns();
 /// Returns a whole file of /proc; empty when it cannot be read.
 std::string read_small(const std::string& file);
 

@@ -1,7 +1,6 @@
 #include "daemon/cli/conflicts/siblings.h"
 
 #include <fcntl.h>
-#include <fmt/chrono.h>
 #include <fmt/format.h>
 #include <unistd.h>
 
@@ -38,9 +37,7 @@ const char* kind_name(const settle::Conflict& conflict) {
   return conflict.kind() == settle::Conflict::DATABASE ? "database" : "repository";
 }
 
-std::string time_words(const settle::Sibling& sibling) {
-  return fmt::format("{:%Y-%m-%dT%H:%M:%S}Z", fmt::gmtime(static_cast<std::time_t>(sibling.time_ns() / 1'000'000'000)));
-}
+std::string time_words(const settle::Sibling& sibling) { return utc_time(sibling.time_ns() / 1'000'000); }
 
 std::string sibling_words(const settle::Sibling& sibling) {
   const bool is_file = type_of(sibling) == fs::FileType::kRegular;

@@ -25,23 +25,6 @@ struct Logged {
   fs::VersionNote note;
 };
 
-const char* fate_word(fs::Fate fate) {
-  switch (fate) {
-    case fs::Fate::kLive:
-      return "current";
-    case fs::Fate::kRemoved:
-      return "removed";
-    case fs::Fate::kDiscarded:
-      return "discarded";
-    case fs::Fate::kMoved:
-      return "moved";
-    case fs::Fate::kOrphaned:
-      return "orphaned";
-    default:
-      return "replaced";
-  }
-}
-
 /// Adds the versions at and below `path` that this user may see.
 Result<void> collect_versions(const PastPath& path, std::vector<Logged>* out) {
   auto folder = OpenPath::folder(path.in("versions"));

@@ -3,7 +3,6 @@
 #include <fcntl.h>
 #include <fmt/format.h>
 #include <unistd.h>
-#include <chrono>
 #include <csignal>
 
 #include "daemon/base/exit_code.h"
@@ -19,10 +18,6 @@ namespace {
 
 using Path = std::filesystem::path;
 using settle::RestoreLine;
-
-std::int64_t wall_now_ns() {
-  return std::chrono::nanoseconds(std::chrono::system_clock::now().time_since_epoch()).count();
-}
 
 /// Also takes a bare duration such as 2h, unless a snapshot has that name.
 std::optional<std::int64_t> typed_time(const std::string& text, const PastPath& path, std::int64_t now_ns) {
@@ -184,7 +179,7 @@ int carry_out_plan(const settle::Restoring& plan, const PastPath& path) {
 
 int restore_as_copy(const RestoreOptions& options, const settle::Restoring& plan, const PastPath& path) {
   const int code = print_obstacles(plan, path);
-  const auto time_ns = fs::parse_time(options.at, wall_now_ns());
+  const auto time_ns = fs::parse_time(options.at, wall_clock_ns());
   auto source = PastPath{path.mount, plan.source()}.in(options.at.empty() ? "removed" : "at/" + options.at);
   if (!plan.has_source()) source = time_ns ? under_earlier_name(path, *time_ns) : Path();
   std::set<std::string> only;
@@ -211,7 +206,7 @@ int restore_as_copy(const RestoreOptions& options, const settle::Restoring& plan
 
 Result<settle::Restoring> restore_plan(const RestoreOptions& options, const PastPath& path) {
   settle::RestoreCall call;
-  const auto now_ns = wall_now_ns();
+  const auto now_ns = wall_clock_ns();
   if (const auto time_ns = typed_time(options.at, path, now_ns); time_ns && *time_ns <= now_ns) {
     call.set_at_ns(*time_ns);
   } else if (fs::check_snapshot_name(options.at.substr(0, options.at.rfind(".+"))) &&
@@ -251,7 +246,7 @@ int restore(const RestoreOptions& options) {
   const auto first = path.and_then([&](const PastPath& found) { return begin_reading(found); });
   if (!first) return give_up(first.error());
   auto fixed = options;  // "1 hour ago" must stay one time
-  const auto now_ns = wall_now_ns();
+  const auto now_ns = wall_clock_ns();
   if (const auto time_ns = typed_time(options.at, *path, now_ns); time_ns && *time_ns <= now_ns)
     fixed.at = fs::exact_time(*time_ns);
   const auto plan = restore_plan(fixed, *path);

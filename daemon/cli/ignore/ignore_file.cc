@@ -9,6 +9,7 @@
 #include <set>
 #include <sstream>
 
+#include "daemon/base/numbers.h"
 #include "fs/format/path_pattern.h"
 #include "fs/merge/siblings.h"
 #include "fs/settle/text_form.h"
@@ -23,12 +24,6 @@ constexpr std::size_t kMostAlternatives = 64;
 /// Counts troubles and included files too. It is far above the patterns that a folder can have, because an import may
 /// need only some of them.
 constexpr std::size_t kMostIgnoreLines = 4096;
-
-std::string in_small_letters(std::string_view text) {
-  std::string out(text);
-  for (char& c : out) c = static_cast<char>(std::tolower(static_cast<unsigned char>(c)));
-  return out;
-}
 
 /// Returns the path that a line of Syncthing spells out; empty if the line has wildcards, or is for folders alone.
 std::string literal_path_of(std::string_view line) {

@@ -2,7 +2,6 @@
 
 #include <fmt/format.h>
 #include <fmt/ranges.h>
-#include <set>
 
 #include "daemon/base/access_token.h"
 #include "daemon/base/config.h"
@@ -48,18 +47,6 @@ Result<TokenTable> read_tokens(const std::string& socket) {
   return TokenTable{std::move(*session), std::move(*status), std::move(valid), is_partial};
 }
 
-/// An empty value revokes the token.
-Result<std::size_t> write_token(Session& session, const std::string& id, Bytes value) {
-  auto begun = session.begin(token_row(id));
-  if (!begun) return pass(std::move(begun));
-  const auto& row = begun->got.row;
-  auto version = new_version(begun->by, row);
-  version.tombstone = value.empty();
-  version.value = std::move(value);
-  return put_row(session, token_row(id), superseding(row, dots_to_supersede(row, /*all=*/true)), std::move(version),
-                 {.sync = true});
-}
-
 Json token_json(const std::string& id, const AccessToken& token) {
   return {{"id", id}, {"name", token.name}, {"volumes", token.volumes}, {"read_only", token.is_read_only}};
 }
@@ -86,7 +73,8 @@ int token_create(const std::string& socket, const TokenOptions& options) {
   const auto id = *token_id_in(*text);
   const AccessToken token{options.name,          options.volumes,   options.read_only,
                           table->status.node.id, token_hash(*text), token_hash(*seal_key)};
-  if (const auto done = write_token(table->session, id, encode_access(token)); !done) return give_up(done.error());
+  if (const auto done = put_value(table->session, token_row(id), encode_access(token)); !done)
+    return give_up(done.error());
   if (options.json) {
     auto json = token_json(id, token);
     json["token"] = *text;
@@ -131,7 +119,7 @@ Result<void> revoke_tokens_of(const std::string& socket, const std::string& volu
                                             printable(one.id), volume));
   }
   for (const auto& one : tokens) {
-    if (auto done = write_token(table->session, one.id, ""); !done) return pass(std::move(done));
+    if (auto done = put_value(table->session, token_row(one.id), std::nullopt); !done) return pass(std::move(done));
     complain(fmt::format("token {} is revoked, since it opened only this volume", printable(one.id)));
   }
   return {};
@@ -157,7 +145,8 @@ int token_revoke(const std::string& socket, const TokenOptions& options) {
   if (named.size() > 1)
     return give_up({Errc::kRefused, fmt::format("{} tokens are called {}; give an id from `kinfs token list`",
                                                 named.size(), printable(word))});
-  if (const auto done = write_token(table->session, named.front().id, ""); !done) return give_up(done.error());
+  if (const auto done = put_value(table->session, token_row(named.front().id), std::nullopt); !done)
+    return give_up(done.error());
   fmt::print("Token {} is revoked.\n", printable(named.front().id));
   note_hosts_away(table->status);
   return kExitDone;

@@ -28,19 +28,6 @@ tl::unexpected<Error> volume_name_taken(const std::string& name, const char* hol
               fmt::format("there is a volume {} already, which holds {}; choose another name", name, holds));
 }
 
-/// Replaces all versions of a row of volume home. With `only_new`, a row that has a value stays as it is.
-Result<void> put_value(Session& session, const RowKey& row, Bytes value, bool only_new = false) {
-  auto begun = session.begin(row);
-  if (!begun) return pass(std::move(begun));
-  if (only_new && begun->got.row.is_live()) return {};
-  auto version = new_version(begun->by, begun->got.row);
-  version.value = std::move(value);
-  std::vector<Dot> all;
-  for (const auto& one : begun->got.row.versions) all.push_back(one.dot);
-  return put_row(session, row, superseding(begun->got.row, all), std::move(version), {.sync = true})
-      .map([](std::size_t) {});
-}
-
 /// Returns the attributes of a new top directory: it belongs to the caller, by the numbers that this host's mount
 /// stores.
 kinfs::fs::DirectoryAttributes top_of_caller(const std::string& socket) {

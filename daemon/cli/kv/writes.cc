@@ -3,9 +3,10 @@
 #include <fmt/format.h>
 #include <algorithm>
 #include <charconv>
-#include <chrono>
 #include <tuple>
 #include "cluster/core/hlc_clock.h"
+#include "daemon/base/values.h"
+#include "daemon/cli/common/process.h"
 
 namespace kinfs::daemon {
 
@@ -35,8 +36,7 @@ Version new_version(const Session::Identity& by, const Row& shown) {
   version.event = by.event;
   version.hlc = clock.next(by.time_ms);
   version.host = by.host;
-  version.time_ns =
-      std::chrono::duration_cast<std::chrono::nanoseconds>(std::chrono::system_clock::now().time_since_epoch()).count();
+  version.time_ns = wall_clock_ns();
   return version;
 }
 
@@ -50,6 +50,18 @@ Result<std::size_t> put_row(Session& session, const RowKey& row, Row base, Versi
         "when they are back (see kinfs status)");
   }
   return done->rows.empty() ? 0 : done->rows.front().live.size();
+}
+
+Result<void> put_value(Session& session, const RowKey& row, std::optional<Bytes> value, bool only_new) {
+  auto begun = session.begin(row);
+  if (!begun) return pass(std::move(begun));
+  const auto& now = begun->got.row;
+  if (only_new && now.is_live()) return {};
+  auto version = new_version(begun->by, now);
+  version.tombstone = !value;
+  version.value = std::move(value).value_or("");
+  auto base = superseding(now, dots_to_supersede(now, /*all=*/true));
+  return put_row(session, row, std::move(base), std::move(version), {.sync = true}).map([](std::size_t) {});
 }
 
 }  // namespace kinfs::daemon

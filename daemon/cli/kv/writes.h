@@ -24,5 +24,8 @@ inline Result<RowPut> put_for(crdt::Type type, const Session::Begun& begun, cons
 /// Puts the row, as the last step of a command that writes, and warns when the put is degraded. Returns the number
 /// of versions that the row has now. An exclusive put fails with kExists if others have changed the row.
 Result<std::size_t> put_row(Session& session, const RowKey& row, Row base, Version version, PutOptions how = {});
+/// Replaces all versions of a row by `value`, on the disks; nullopt removes them. With `only_new`, a row that has a
+/// value stays as it is. Warns as put_row() does.
+Result<void> put_value(Session& session, const RowKey& row, std::optional<Bytes> value, bool only_new = false);
 
 }  // namespace kinfs::daemon

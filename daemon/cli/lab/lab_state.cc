@@ -1,11 +1,8 @@
 #include "daemon/cli/lab/lab_state.h"
 
-#include <arpa/inet.h>
 #include <fcntl.h>
 #include <fmt/format.h>
-#include <netinet/in.h>
 #include <sys/file.h>
-#include <sys/socket.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -18,6 +15,7 @@
 
 #include "daemon/base/config.h"
 #include "daemon/cli/common/mounts.h"
+#include "daemon/cli/setup/host_checks.h"
 #include "storage/base/bytes.h"
 #include "storage/base/whole_file.h"
 
@@ -66,22 +64,6 @@ std::set<std::uint16_t> ports_of_labs() {
     for (const auto& host : json->value("hosts", Json::array())) out.insert(host.value("port", std::uint16_t{0}));
   }
   return out;
-}
-
-bool is_free(std::uint16_t port) {
-  const int fd = ::socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
-  if (fd < 0) return false;
-  const int on = 1;
-  ::setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &on, sizeof on);
-  sockaddr_in a{};
-  a.sin_family = AF_INET;
-  a.sin_port = htons(port);
-  a.sin_addr.s_addr = htonl(INADDR_LOOPBACK);
-  // With SO_REUSEADDR, bind() may succeed although another program listens on 0.0.0.0 at this port. listen() then
-  // fails.
-  const bool free = ::bind(fd, reinterpret_cast<sockaddr*>(&a), sizeof a) == 0 && ::listen(fd, 1) == 0;
-  ::close(fd);
-  return free;
 }
 
 }  // namespace
@@ -242,7 +224,7 @@ Result<std::vector<std::uint16_t>> free_ports(std::size_t count) {
   const auto taken = ports_of_labs();
   std::vector<std::uint16_t> out;
   for (std::uint16_t port = kFirstPort; port < kLastPort && out.size() < count; ++port) {
-    if (taken.count(port) == 0 && is_free(port)) out.push_back(port);
+    if (taken.count(port) == 0 && listening_error("127.0.0.1", port) == 0) out.push_back(port);
   }
   if (out.size() == count) return out;
   return fail(Errc::kRefused,

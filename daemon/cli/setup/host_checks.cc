@@ -96,27 +96,6 @@ std::string obstacle_at(const NeededPlace& place, const std::optional<SystemdSer
   return fmt::format("it cannot be made in {} for {}: {}. Make it", above, user, std::strerror(error));
 }
 
-/// Returns the errno with which listening at an IP address fails; 0 if it works, or if `host` is a name.
-int listening_error(std::string host, std::uint16_t port) {
-  if (host == "*") host = "0.0.0.0";
-  if (host.starts_with('[')) host = host.substr(1, host.size() - 2);
-  addrinfo hints{};
-  hints.ai_flags = AI_NUMERICHOST;
-  hints.ai_socktype = SOCK_STREAM;
-  addrinfo* found = nullptr;
-  if (::getaddrinfo(host.c_str(), std::to_string(port).c_str(), &hints, &found) != 0) return 0;
-  int error = 0;
-  if (const int fd = ::socket(found->ai_family, SOCK_STREAM | SOCK_CLOEXEC, 0); fd >= 0) {
-    const int on = 1, off = 0;  // both as ZeroMQ sets them
-    ::setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &on, sizeof on);
-    if (found->ai_family == AF_INET6) ::setsockopt(fd, IPPROTO_IPV6, IPV6_V6ONLY, &off, sizeof off);
-    if (::bind(fd, found->ai_addr, found->ai_addrlen) != 0 || ::listen(fd, 1) != 0) error = errno;
-    ::close(fd);
-  }
-  ::freeaddrinfo(found);
-  return error;
-}
-
 /// Returns why nothing can be mounted at `directory`; empty if something can.
 std::string obstacle_to_mounting(const std::string& directory, bool imports) {
   if (const auto there = kinfs::fs::mounted_at(directory)) {
@@ -292,6 +271,26 @@ Result<void> check_import(const std::string& directory, const std::string& aside
     return refuse("you may not rename it; mount at an empty folder instead, and copy the files in");
   }
   return {};
+}
+
+int listening_error(std::string host, std::uint16_t port) {
+  if (host == "*") host = "0.0.0.0";
+  if (host.starts_with('[')) host = host.substr(1, host.size() - 2);
+  addrinfo hints{};
+  hints.ai_flags = AI_NUMERICHOST;
+  hints.ai_socktype = SOCK_STREAM;
+  addrinfo* found = nullptr;
+  if (::getaddrinfo(host.c_str(), std::to_string(port).c_str(), &hints, &found) != 0) return 0;
+  int error = 0;
+  if (const int fd = ::socket(found->ai_family, SOCK_STREAM | SOCK_CLOEXEC, 0); fd >= 0) {
+    const int on = 1, off = 0;  // both as ZeroMQ sets them
+    ::setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &on, sizeof on);
+    if (found->ai_family == AF_INET6) ::setsockopt(fd, IPPROTO_IPV6, IPV6_V6ONLY, &off, sizeof off);
+    if (::bind(fd, found->ai_addr, found->ai_addrlen) != 0 || ::listen(fd, 1) != 0) error = errno;
+    ::close(fd);
+  }
+  ::freeaddrinfo(found);
+  return error;
 }
 
 std::uint16_t unused_port() {

@@ -40,6 +40,8 @@ Result<void> check_data_dir(const std::string& path);
 /// Checks that the files in `directory` can be set aside as `aside`. `data_dir` is for the advice.
 Result<void> check_import(const std::string& directory, const std::string& aside, const std::string& data_dir);
 
+/// Returns the errno with which listening at an IP address fails; 0 if it works, or if `host` is a name.
+int listening_error(std::string host, std::uint16_t port);
 /// Returns the first port above the usual one that no program uses, and that no instance has in its configuration.
 std::uint16_t unused_port();
 /// Whether the kernel lets a program listen on IPv6.
