@@ -416,10 +416,6 @@ void list_fields(JsonFields& f, Status& v) {
   f.if_set("instances", v.instances);
 }
 
-auto unreadable_status(const std::exception& error) {
-  return fail(Errc::kInternal, fmt::format("the daemon's answer cannot be read ({})", error.what()));
-}
-
 }  // namespace
 
 nlohmann::ordered_json json_of(Status status) {
@@ -442,18 +438,14 @@ Result<Status> status_from(const nlohmann::ordered_json& json) {
     if (!json.at("safe").get<bool>() && out.is_safe()) out.problems.push_back({.words = "kinfsd names no reason"});
     return out;
   } catch (const nlohmann::ordered_json::exception& error) {
-    return unreadable_status(error);
+    return fail(Errc::kInternal, fmt::format("the daemon's answer cannot be read ({})", error.what()));
   }
 }
 
-Result<Status::Scrub> scrub_from(const nlohmann::ordered_json& json) {
-  try {
-    Status::Scrub out;
-    JsonFields::read(json, out);
-    return out;
-  } catch (const nlohmann::ordered_json::exception& error) {
-    return unreadable_status(error);
-  }
+Status::Scrub scrub_from(const nlohmann::ordered_json& json) {
+  Status::Scrub out;
+  JsonFields::read(json, out);
+  return out;
 }
 
 }  // namespace kinfs::daemon

@@ -124,7 +124,6 @@ std::vector<Command> Admin::commands() {
       {"ring", kUsers, by(&Admin::ring)},
       {"counters", kUsers, plain([this] { return counters(); })},
       {"scrub", kUsers, plain([this] { return scrub(); })},
-      {"forget-lost", kUsers, plain([this] { return node_.forget_lost(), std::string("{}"); })},
       {"catch-up", kUsers, by(&Admin::catch_up)},
       {"has-blocks", kUsers, by(&Admin::has_blocks)},
       {"cut", kUsers, by(&Admin::set_cut)},

@@ -1,7 +1,6 @@
 #include "daemon/cli/common/conflict_search.h"
 
 #include <fmt/format.h>
-#include <sys/stat.h>
 
 #include <algorithm>
 #include <cstring>

@@ -127,7 +127,7 @@ std::map<std::string, MountState> states_of_mounts(const std::string& socket, co
   std::map<std::string, MountState> by_device;
   for (const auto& [directory, mount] : topmost) {
     if (mount.type == "autofs" && listed.contains(directory)) out[directory] = ask_systemd(directory);
-    if (mount.type != kinfs::fs::kMountType) continue;
+    if (!is_kinfs(mount)) continue;
     const auto note = kinfs::fs::read_mount_note(mount);
     const bool is_named = listed.contains(directory) || of_user.contains(directory);
     if (!is_named && !(note && absolute_path(note->socket) == socket)) continue;

@@ -79,7 +79,7 @@ std::optional<std::string> usual_mount(const std::string& socket_option) {
   auto table = fs::mount_table();
   std::ranges::stable_partition(table, [](const fs::Mounted& mount) { return mount.source == "home"; });
   for (const auto& mount : table) {
-    const auto note = mount.type == fs::kMountType ? fs::read_mount_note(mount) : std::nullopt;
+    const auto note = is_kinfs(mount) ? fs::read_mount_note(mount) : std::nullopt;
     if (note && absolute_path(note->socket) == absolute_path(socket)) return mount.directory;
   }
   const auto others = mounted_through(socket);

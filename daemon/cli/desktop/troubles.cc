@@ -115,8 +115,7 @@ Troubles TroubleFinder::look() {
   Troubles out;
   std::set<std::string> devices;
   for (const auto& mount : fs::mount_table()) {
-    if (mount.type == fs::kMountType && !devices.contains(mount.device) &&
-        ::access(mount.directory.c_str(), R_OK) == 0) {
+    if (is_kinfs(mount) && !devices.contains(mount.device) && ::access(mount.directory.c_str(), R_OK) == 0) {
       devices.insert(mount.device);
       look_at(mount.directory, socket_of_mount(mount.directory, ""), out);
     }

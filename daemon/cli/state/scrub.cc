@@ -41,7 +41,7 @@ int scrub(const ScrubOptions& options) {
   const auto socket = socket_path_of(options.socket);
   auto session = Session::open(socket);
   if (!session) return give_up(session.error());
-  auto before = session->admin("scrub").and_then(scrub_from);
+  auto before = session->admin("scrub").map(scrub_from);
   if (!before) return give_up(before.error());
   const auto of_local = session->admin("scrub-local");
   if (!of_local) return give_up(of_local.error());
