@@ -127,7 +127,6 @@ std::vector<Command> Admin::commands() {
       {"catch-up", kUsers, by(&Admin::catch_up)},
       {"has-blocks", kUsers, by(&Admin::has_blocks)},
       {"cut", kUsers, by(&Admin::set_cut)},
-      {"heal", kUsers, plain([this] { return set_cut({}); })},
       {"line", kUsers, by(&Admin::set_line)},
       {cluster::kIntroductionCommand, kUsers, plain([this] { return others(); }), Command::When::kAtOnce},
       {cluster::kReadyCommand, kClients,

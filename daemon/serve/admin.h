@@ -7,8 +7,7 @@
 //   ring                      {partitions, layout{number,hash}, hosts[{name,first,owned}]}
 //   ring VOLUME HEX           the same with key{volume,partition,owners[]}; VOLUME is a number, HEX the partition key
 //   counters                  {node{...}, transport{...}, clients_of_others{...}, daemon{...}}
-//   cut NAME...               drops all traffic with exactly these hosts from now on; without a NAME: as heal
-//   heal                      ends every cut
+//   cut NAME...               drops all traffic with exactly these hosts from now on; without a NAME, with none
 //   line [NAME=NUMBER...]     the status, after Line::set
 //   others                    {public_key, secret_key, ready, hosts[{name, address, public_key}]}: lets a client of
 //                             this host go on without this daemon, see cluster/net/introduction.h

@@ -36,7 +36,7 @@ TEST(MountTable, NoSourceIsLookedUp) {
 }
 
 TEST(MountTable, ABadLineOfFstabHidesNoOther) {
-  const auto file = testing::TempDir() + "kinfs-fstab-" + std::to_string(::getpid());
+  const auto file = ::testing::TempDir() + "kinfs-fstab-" + std::to_string(::getpid());
   std::ofstream(file) << "1 2\n"
                          "home /a\\040b kinfs socket=/one,noauto,socket=/two 0 0\n"
                          "  # home /comment kinfs defaults 0 0\n"

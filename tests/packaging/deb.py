@@ -66,7 +66,8 @@ class DebTest(unittest.TestCase):
         self.assertEqual(self.field("Package"), "kinfs")
         self.assertEqual(self.field("Version"), VERSION)
         depends = self.field("Depends")
-        for name in ("fuse3", "adduser", "libc6", "librocksdb", "libzmq5", "libsystemd0", "libprotobuf", "libfuse3-"):
+        for name in ("fuse3", "adduser", "libc6", "librocksdb", "libzmq5", "libsystemd0", "libprotobuf", "libfuse3-",
+                     "libmount1"):
             self.assertIn(name, depends)
         self.assertNotRegex(depends, "httplib|civetweb|prometheus-cpp-pull")  # libmicrohttpd serves all HTTP
         # What kinfs init writes is the host's own: an upgrade never asks about it.

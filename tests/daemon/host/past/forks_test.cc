@@ -243,7 +243,7 @@ TEST(ReplayedMachine, AForkIsNamedUntilItIsDismissed) {
   EXPECT_EQ(hosts.forks(), Contents{"host1 /f"});
   auto shown = hosts.world.daemon_of(1).status();
   shown.hide_paths();
-  EXPECT_EQ(shown.forks->at(0).path, "(hidden)");
+  EXPECT_EQ(shown.forks.at(0).path, "(hidden)");
   hosts.dismiss_forks();
   hosts.restart_all();
   EXPECT_EQ(hosts.forks(), Contents());
