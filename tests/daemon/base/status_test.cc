@@ -7,10 +7,10 @@
 namespace kinfs::daemon {
 namespace {
 
-/// Has released fields that scripts may rely on, in their order.
+/// Has each released field, in its order.
 constexpr const char* kReleasedStatus = R"({"safe":false,"attention":["b is down","a has a full disk"],
 "problems":[{"kind":"host_down","subject":"b","words":"b is down","way_out":"start it"},
- {"kind":"disk_full","subject":"a","words":"a has a full disk","way_out":"make room"}],
+ {"kind":"disk_full","subject":"a","words":"a has a full disk","way_out":"free some space"}],
 "hosts":[{"name":"a","address":"tcp://a:1","public_key":"aa","state":"up","last_seen":"2025-01-31T12:00:00Z",
   "full":true,"roaming":true,"reached_by":[]},
  {"name":"b","address":"tcp://b:1","public_key":"bb","state":"down","last_seen":null,"full":false,"roaming":false,
