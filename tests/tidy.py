@@ -29,14 +29,19 @@ SOURCE = CXX + (".proto", ".py", ".cmake", ".sh", ".json", ".toml", ".js", ".css
 # name -> (pattern in code, where it applies, what to use instead)
 EVERYWHERE = lambda path: path.endswith(CXX)
 IN_TESTS = lambda path: path.endswith(CXX) and path.startswith("tests/")
+# A mount lies below the commands, and starts two programs of the system by itself.
+START_PROGRAMS = ("tests/", "daemon/cli/common/process.cc", "fs/mount/connection.cc", "fs/mount/shutdown.cc")
 BANNED_CXX = {
     "sleep": (r"\b(sleep_for|sleep_until|usleep|nanosleep|sleep)\s*\(", IN_TESTS,
               "wait for a condition with a deadline"),
-    "system": (r"(?<![\w.>])(?:std::)?system\s*\(", EVERYWHERE, "posix_spawn or fork and execv, without a shell"),
+    "system": (r"(?<![\w.>])(?:std::)?system\s*\(", EVERYWHERE, "run_program()"),
+    "exec": (r"\b(f?exec[lv]p?e?|execveat|posix_spawnp?|popen)\s*\(", lambda path: not path.startswith(START_PROGRAMS),
+             "run_program() or start_program()"),
     "strcpy": (r"\b(strcpy|strcat|gets)\s*\(", EVERYWHERE, "std::string, or memcpy with a size"),
     "sprintf": (r"\bv?sprintf\s*\(", EVERYWHERE, "fmt::format"),
     "rand": (r"(?<![\w.>])(?:std::)?s?rand\s*\(", EVERYWHERE, "<random>, seeded by the caller"),
     "detach": (r"(?:\.|->)detach\s*\(\s*\)", EVERYWHERE, "a thread that its owner joins"),
+    "mntent": (r"\b(setmntent|getmntent(_r)?)\s*\(", EVERYWHERE, "fs/mount/mount_table.h"),
     "put": (r"\bclient(_|\(\))?(\.|->)put\s*\(",
             lambda path: path.startswith("fs/") and path != "fs/rows/put_checks.cc", "put_checked() or RowClient"),
     "using-namespace": (r"\busing\s+namespace\s+std\b", EVERYWHERE, "std:: where it is used"),
@@ -66,9 +71,18 @@ ADAPTERS = {  # start of an include -> the files that may
     "gnutls/": {"daemon/serve/http/tls.cc"},
     "microhttpd.h": {"daemon/serve/http/server.cc"},
     "curl/": {"cluster/client/library/transport.cc"},
-    "git2": {"fs/settle/text.cc", "daemon/cli/files/git_index.cc"},
+    "libmount": {"fs/mount/mount_table.cc"},
+    "git2": {"fs/settle/text.cc", "daemon/cli/ignore/git_index.cc"},
     "systemd/": {"daemon/serve/notify.cc", "daemon/cli/desktop/notices.cc"},
     "crypto++/": {"storage/base/bytes.cc"},
+}
+
+# The folders of daemon/cli, lowest first -> the earlier ones that they may use, besides common.
+CLI_FOLDERS = {
+    "common": "", "tree": "", "watch": "tree", "ignore": "tree", "local": "tree ignore", "pins": "local",
+    "conflicts": "tree ignore", "history": "tree local", "import": "tree ignore local pins",
+    "export": "tree local import", "setup": "", "state": "", "kv": "", "lab": "setup", "help": "",
+    "backup": "tree local setup kv", "desktop": "tree conflicts setup",
 }
 
 # Parts of a folder -> the parts whose headers they may include. Between folders, the build holds the order.
@@ -92,12 +106,11 @@ PARTS = {
     "daemon/join": {"daemon/join", "daemon/base"},
     "daemon/find": {"daemon/find", "daemon/host", "daemon/base"},
     "daemon/serve": {"daemon/serve", "daemon/find", "daemon/host", "daemon/join", "daemon/base"},
-    **{f"daemon/cli/{subject}": {f"daemon/cli/{subject}", "daemon/cli/common", "daemon/join", "daemon/base"}
-       for subject in ("common", "setup", "state", "files", "kv", "lab", "help")},
-    "daemon/cli/backup": {f"daemon/cli/{part}" for part in ("backup", "common", "setup", "files", "kv")} |
-    {"daemon/base"},
-    "daemon/cli/desktop": {f"daemon/cli/{part}" for part in ("desktop", "common", "setup", "files")} | {"daemon/base"},
-    "daemon/web": {"daemon/web", "daemon/cli/common", "daemon/cli/files", "daemon/cli/desktop", "daemon/base"},
+    **{f"daemon/cli/{folder}": {f"daemon/cli/{part}" for part in (folder, "common", *uses.split())
+                                if part in list(CLI_FOLDERS)[:at + 1]} | {"daemon/join", "daemon/base"}
+       for at, (folder, uses) in enumerate(CLI_FOLDERS.items())},
+    "daemon/web": {"daemon/web", "daemon/base"} | {f"daemon/cli/{part}" for part in (
+        "common", "tree", "watch", "ignore", "local", "pins", "conflicts", "history", "desktop")},
     "cluster/client": set(),
     "cluster/core": {"cluster/core"},
     "cluster/wire": {"cluster/wire", "cluster/core"},
@@ -270,6 +283,8 @@ def part_of(path: str) -> str:
 def check_parts(tree):
     for path, text in tree.text.items():
         part = part_of(path)
+        if re.match(r"daemon/cli/\w+/", path) and part not in PARTS:
+            tree.report(path, 0, "part", "its folder has no place in CLI_FOLDERS of tests/tidy.py: give it one")
         for number, header in includes(text) if path.endswith(CXX) and part in PARTS else []:
             other = part_of(header)
             ordered = ("fs/", "cluster/") if part.startswith(("fs/", "cluster/")) else part.split("/")[0] + "/"
@@ -471,6 +486,8 @@ CLEAN = {
     "cluster/core/node.cc": '#include "cluster/core/message.h"\n#include "cluster/core/rows/put.h"\n',
     "cluster/core/message.h": "struct M;\n",
     "cluster/core/upkeep/u.cc": '#include "cluster/core/ring/peers.h"\n',
+    "daemon/CMakeLists.txt": "add_library(d cli/local/l.cc cli/other/l.cc)\n",
+    "daemon/cli/local/l.cc": '#include "daemon/cli/tree/open_path.h"\n',
     "tests/e2e/CMakeLists.txt": "add_test(NAME t COMMAND t.py)\n",
     "tests/e2e/t.py": "def untar():\n    return 1\n",
     "man/kinfs.7": f".Dd today\n.Fn f\n.Pa storage/a.cc\n.Pa {INSTALLED}man/internals/a.md\n",
@@ -497,10 +514,13 @@ PLANTS = [  # rule, path, text added (or a function of the old text)
     ("trailing-space", "storage/a.cc", "int v; \n"),
     ("final-newline", "storage/a.cc", "int v;"),
     ("system", "storage/a.cc", 'int g() { return std::system("x"); }\n'),
+    ("exec", "daemon/cli/local/l.cc", 'void g() { ::execl("/bin/sh", "sh", nullptr); }\n'),
+    ("exec", "storage/a.cc", 'void g() { popen("x", "r"); }\n'),
     ("strcpy", "storage/a.cc", "void g(char* a) { strcpy(a, a); }\n"),
     ("sprintf", "storage/a.cc", 'void g(char* a) { sprintf(a, "x"); }\n'),
     ("rand", "storage/a.cc", "int g() { return rand(); }\n"),
     ("detach", "storage/a.cc", "void g(T t) { t.detach(); }\n"),
+    ("mntent", "storage/a.cc", "void g(FILE* f) { getmntent(f); }\n"),
     ("put", "fs/format/k.cc", "void g(T client) { client.put(); }\n"),
     ("using-namespace", "storage/a.cc", "using namespace std;\n"),
     ("sleep", "tests/b_test.cc", "void g() { std::this_thread::sleep_for(t); }\n"),
@@ -511,6 +531,8 @@ PLANTS = [  # rule, path, text added (or a function of the old text)
     ("adapter", "storage/a.cc", "#include <zmq.hpp>\n"),
     ("adapter", "storage/a.cc", "#include <fuse3/fuse_lowlevel.h>\n"),
     ("adapter", "storage/a.cc", "#include <cryptopp/sha.h>\n"),
+    ("part", "daemon/cli/local/l.cc", '#include "daemon/cli/import/import.h"\n'),
+    ("part", "daemon/cli/other/l.cc", "int l;\n"),
     ("part", "fs/format/k.cc", '#include "fs/files/lookup.h"\n'),
     ("part", "fs/format/k.cc", '#include "cluster/core/node.h"\n'),
     ("part", "cluster/core/upkeep/u.cc", '#include "cluster/core/rows/put.h"\n'),

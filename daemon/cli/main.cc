@@ -12,32 +12,31 @@
 #include "daemon/cli/backup/backup.h"
 #include "daemon/cli/common/instances.h"
 #include "daemon/cli/common/session.h"
+#include "daemon/cli/conflicts/conflicts.h"
+#include "daemon/cli/conflicts/diff.h"
+#include "daemon/cli/conflicts/merge.h"
+#include "daemon/cli/conflicts/resolve.h"
 #include "daemon/cli/desktop/notify.h"
-#include "daemon/cli/files/accept.h"
-#include "daemon/cli/files/conflicts.h"
-#include "daemon/cli/files/diff.h"
-#include "daemon/cli/files/eject.h"
-#include "daemon/cli/files/export.h"
-#include "daemon/cli/files/history.h"
-#include "daemon/cli/files/import.h"
-#include "daemon/cli/files/import_command.h"
-#include "daemon/cli/files/local.h"
-#include "daemon/cli/files/local_surprises.h"
-#include "daemon/cli/files/merge.h"
-#include "daemon/cli/files/not_here.h"
-#include "daemon/cli/files/per_host.h"
-#include "daemon/cli/files/pin.h"
-#include "daemon/cli/files/resolve.h"
-#include "daemon/cli/files/restore.h"
-#include "daemon/cli/files/snapshot.h"
-#include "daemon/cli/files/watch.h"
+#include "daemon/cli/export/eject.h"
+#include "daemon/cli/export/export.h"
 #include "daemon/cli/help/definitions.h"
+#include "daemon/cli/history/history.h"
+#include "daemon/cli/history/restore.h"
+#include "daemon/cli/history/snapshot.h"
+#include "daemon/cli/import/import.h"
+#include "daemon/cli/import/import_command.h"
 #include "daemon/cli/kv/keys.h"
 #include "daemon/cli/kv/kv.h"
 #include "daemon/cli/kv/tokens.h"
 #include "daemon/cli/kv/typed.h"
 #include "daemon/cli/kv/volumes.h"
 #include "daemon/cli/lab/lab.h"
+#include "daemon/cli/local/local.h"
+#include "daemon/cli/local/local_surprises.h"
+#include "daemon/cli/local/per_host.h"
+#include "daemon/cli/pins/not_here.h"
+#include "daemon/cli/pins/pin.h"
+#include "daemon/cli/setup/accept.h"
 #include "daemon/cli/setup/invitations.h"
 #include "daemon/cli/setup/leave.h"
 #include "daemon/cli/setup/mount_end.h"
@@ -53,6 +52,7 @@
 #include "daemon/cli/state/status.h"
 #include "daemon/cli/state/sync.h"
 #include "daemon/cli/state/traffic.h"
+#include "daemon/cli/watch/watch.h"
 #include "daemon/web/web.h"
 #include "fs/mount/id_map.h"
 #include "storage/base/standard_streams.h"
@@ -702,10 +702,7 @@ int use_instance(const std::string& command, const Words& w) {
   const auto is_among = [&](std::initializer_list<const char*> all) { return std::ranges::count(all, command) != 0; };
   auto how = is_among({"leave", "reset", "replace-disk"}) ? InstanceBy::kKnownName : InstanceBy::kContext;
   if (is_among({"init", "join"}) || !w.reset.config.empty() || !w.disk.config.empty()) how = InstanceBy::kAnyName;
-  if (const auto chosen = choose_instance(w.instance, w.socket, how); !chosen) {
-    complain(chosen.error().text);
-    return kExitUsage;
-  }
+  if (const auto chosen = choose_instance(w.instance, w.socket, how); !chosen) return wrong_usage(chosen.error().text);
   // A path chooses its instance by itself.
   if (w.instance.empty() && !w.sync.path && is_among({"invite", "token", "sync", "pause", "resume", "limit", "backup"}))
     say_which_instance(w.socket);

@@ -57,8 +57,8 @@ void report_sockets(const CutSwitch& sockets, Status& status) {
   status.overload.dropped_full = sockets.counters().dropped_full;
   if (sockets.line == nullptr) return;
   sockets.line->report(status);
-  status.line->bytes_sent = sockets.counters().bytes_sent;
-  status.line->bytes_received = sockets.counters().bytes_received;
+  status.line.bytes_sent = sockets.counters().bytes_sent;
+  status.line.bytes_received = sockets.counters().bytes_received;
 }
 
 }  // namespace
@@ -124,11 +124,9 @@ std::vector<Command> Admin::commands() {
       {"ring", kUsers, by(&Admin::ring)},
       {"counters", kUsers, plain([this] { return counters(); })},
       {"scrub", kUsers, plain([this] { return scrub(); })},
-      {"forget-lost", kUsers, plain([this] { return node_.forget_lost(), std::string("{}"); })},
       {"catch-up", kUsers, by(&Admin::catch_up)},
       {"has-blocks", kUsers, by(&Admin::has_blocks)},
       {"cut", kUsers, by(&Admin::set_cut)},
-      {"heal", kUsers, plain([this] { return set_cut({}); })},
       {"line", kUsers, by(&Admin::set_line)},
       {cluster::kIntroductionCommand, kUsers, plain([this] { return others(); }), Command::When::kAtOnce},
       {cluster::kReadyCommand, kClients,

@@ -3,7 +3,6 @@
 #include <fmt/format.h>
 
 #include <cctype>
-#include <chrono>
 
 #include "daemon/cli/common/conflict_search.h"
 #include "daemon/cli/common/mounts.h"
@@ -32,10 +31,6 @@ std::string percent_encoded(std::string_view bytes) {
   return out;
 }
 
-std::int64_t wall_clock_ns() {
-  return std::chrono::nanoseconds(std::chrono::system_clock::now().time_since_epoch()).count();
-}
-
 std::string ShownTree::for_page(const std::string& whole) const {
   auto prefix = volume.empty() || whole.empty() ? "" : volume + ":";
   if (whole.size() <= top.size()) return prefix;
@@ -44,7 +39,7 @@ std::string ShownTree::for_page(const std::string& whole) const {
 
 std::vector<ShownTree> with_other_volumes(const ShownTree& first) {
   std::vector out{first};
-  if (const auto mount = mount_at(first.top); !mount || !is_kinfs(*mount)) return out;
+  if (!has_kinfs_at(first.top)) return out;
   auto session = Session::through_mount(first.top);
   for (const auto& [volume, top] : volumes_to_search(session).value_or(std::map<std::string, std::string>())) {
     if (top != first.top) out.push_back({top, volume});
@@ -53,7 +48,7 @@ std::vector<ShownTree> with_other_volumes(const ShownTree& first) {
 }
 
 std::string socket_of(const ShownTree& tree) {
-  return socket_of_mount(mount_above(tree.top).value_or(Mount{tree.top, ""}).directory, "");
+  return socket_of_mount(mount_above(tree.top).value_or(fs::Mounted{.directory = tree.top}).directory, "");
 }
 
 Result<std::string> ShownTree::live(const WebRequest& request) const {

@@ -1,7 +1,6 @@
 #include "daemon/cli/common/conflict_search.h"
 
 #include <fmt/format.h>
-#include <sys/stat.h>
 
 #include <algorithm>
 #include <cstring>
@@ -24,11 +23,6 @@ Result<settle::Findings> search_mount(const std::string& directory, const settle
   auto answer = call_mount_at(directory, request);
   if (!answer) return pass(std::move(answer));
   return std::move(*answer->mutable_findings());
-}
-
-bool is_there(const std::string& path) {
-  struct stat st {};
-  return ::lstat(path.c_str(), &st) == 0;
 }
 
 /// Follows a symbolic link at the end only if it lies outside of the mounts: a link may have siblings too.

@@ -65,10 +65,8 @@ std::string why_it_is_down(const std::string& socket) {
 }  // namespace
 
 std::string socket_path_of(const std::string& option) {
-  if (!option.empty()) return option;
-  const char* from_environment = std::getenv("KINFS_SOCKET");
-  if (from_environment != nullptr && *from_environment != '\0') return from_environment;
-  return usual_socket();
+  const auto named = option.empty() ? variable_or("KINFS_SOCKET") : option;
+  return named.empty() ? usual_socket() : named;
 }
 
 std::optional<std::string> usual_mount(const std::string& socket_option) {
@@ -81,7 +79,7 @@ std::optional<std::string> usual_mount(const std::string& socket_option) {
   auto table = fs::mount_table();
   std::ranges::stable_partition(table, [](const fs::Mounted& mount) { return mount.source == "home"; });
   for (const auto& mount : table) {
-    const auto note = mount.type == fs::kMountType ? fs::read_mount_note(mount) : std::nullopt;
+    const auto note = is_kinfs(mount) ? fs::read_mount_note(mount) : std::nullopt;
     if (note && absolute_path(note->socket) == absolute_path(socket)) return mount.directory;
   }
   const auto others = mounted_through(socket);
@@ -108,9 +106,9 @@ int give_up(const Error& error) {
   return exit_code_of(error.code);
 }
 
-int give_up_unreadable(const Json::exception& error) {
-  complain(fmt::format("the daemon's answer cannot be read ({})", error.what()));
-  return exit_code_of(Errc::kInternal);
+int wrong_usage(const std::string& words) {
+  complain(words);
+  return kExitUsage;
 }
 
 void print_json(const Json& json) {
@@ -156,14 +154,10 @@ Result<Session::Identity> Session::identify(const RowKey& row) {
   name.u64(static_cast<std::uint64_t>(row.volume)).bytes(row.partition_key).bytes(row.sort_key);
   auto lent = admin("identity", {to_hex(bytes_view(md5(name.out())))});
   if (!lent) return pass(std::move(lent));
-  try {
-    lent_ = EventId{ClientId{lent->at("client").get<std::uint64_t>()}, lent->at("boot").get<std::uint64_t>(),
-                    lent->at("sequence").get<std::uint64_t>()};
-    return Identity{*lent_, lent->at("previous").get<std::uint64_t>(), lent->at("host").get<std::string>(),
-                    lent->at("time_ms").get<std::int64_t>()};
-  } catch (const Json::exception& e) {
-    return fail(Errc::kInternal, fmt::format("the daemon lent an identity that cannot be read: {}", e.what()));
-  }
+  lent_ = EventId{ClientId{lent->at("client").get<std::uint64_t>()}, lent->at("boot").get<std::uint64_t>(),
+                  lent->at("sequence").get<std::uint64_t>()};
+  return Identity{*lent_, lent->at("previous").get<std::uint64_t>(), lent->at("host").get<std::string>(),
+                  lent->at("time_ms").get<std::int64_t>()};
 }
 
 Result<Session::Begun> Session::begin(const RowKey& row) {
@@ -223,6 +217,10 @@ Result<void> Session::change_member(const cluster::ChangeMemberRequest& change) 
 }
 
 Result<Status> Session::status() { return admin("status").and_then(status_from); }
+
+Result<Status> status_at(const std::string& socket, std::uint32_t timeout_ms) {
+  return Session::open(socket, timeout_ms).and_then([](Session open) { return open.status(); });
+}
 
 Result<Json> Session::admin(const std::string& command, std::vector<std::string> arguments) {
   auto text = !mount_.empty() ? admin_through(mount_, command, arguments)

@@ -2,7 +2,6 @@
 
 #include <fmt/format.h>
 #include <fmt/ranges.h>
-#include <set>
 
 #include "daemon/base/access_token.h"
 #include "daemon/base/config.h"
@@ -20,7 +19,7 @@ struct ListedToken {
 
 struct TokenTable {
   Session session;
-  Json status;
+  Status status;
   std::vector<ListedToken> valid;  // the oldest first
   bool is_partial = false;
 };
@@ -28,17 +27,16 @@ struct TokenTable {
 Result<TokenTable> read_tokens(const std::string& socket) {
   auto session = Session::open(socket_path_of(socket));
   if (!session) return pass(std::move(session));
-  auto status = session->admin("status");
+  auto status = session->status();
   if (!status) return pass(std::move(status));
-  std::set<std::string> stolen;
-  for (const auto& host : status->value("stolen", Json::array())) stolen.insert(host.value("id", ""));
   std::vector<ListedToken> valid;
   bool is_partial = false;
   for (auto from = token_row("");;) {
     auto page = session->call([&](auto& c) { return c.scan(from.volume, from.partition_key, from.sort_key, {}); });
     if (!page) return pass(std::move(page));
     for (const auto& [id, row] : page->rows) {
-      if (auto token = access_in(row); token && !stolen.contains(token->issuer))
+      if (auto token = access_in(row);
+          token && std::ranges::count(status->stolen, token->issuer, &Status::Stolen::id) == 0)
         valid.push_back({id, std::move(*token), row.versions.front()});
       from.sort_key = id + '\0';
     }
@@ -49,36 +47,21 @@ Result<TokenTable> read_tokens(const std::string& socket) {
   return TokenTable{std::move(*session), std::move(*status), std::move(valid), is_partial};
 }
 
-/// An empty value revokes the token.
-Result<std::size_t> write_token(Session& session, const std::string& id, Bytes value) {
-  auto begun = session.begin(token_row(id));
-  if (!begun) return pass(std::move(begun));
-  const auto& row = begun->got.row;
-  auto version = new_version(begun->by, row);
-  version.tombstone = value.empty();
-  version.value = std::move(value);
-  return put_row(session, token_row(id), superseding(row, dots_to_supersede(row, /*all=*/true)), std::move(version),
-                 {.sync = true});
-}
-
 Json token_json(const std::string& id, const AccessToken& token) {
   return {{"id", id}, {"name", token.name}, {"volumes", token.volumes}, {"read_only", token.is_read_only}};
 }
 
-void note_hosts_away(const Json& status) {
-  for (const auto& host : status.at("hosts")) {
-    if (host.at("state") != "up")
-      complain(fmt::format("note: {} is away, and may accept the token until it is back", host.value("name", "")));
+void note_hosts_away(const Status& status) {
+  for (const auto& host : status.hosts) {
+    if (!host.is_up()) complain(fmt::format("note: {} is away, and may accept the token until it is back", host.name));
   }
 }
 
 }  // namespace
 
 int token_create(const std::string& socket, const TokenOptions& options) {
-  if (const auto good = check_name(options.name, "a token's name"); !good && !options.name.empty()) {
-    complain(good.error().text);
-    return kExitUsage;
-  }
+  if (const auto good = check_name(options.name, "a token's name"); !good && !options.name.empty())
+    return wrong_usage(good.error().text);
   auto table = read_tokens(socket);
   if (!table) return give_up(table.error());
   for (const auto& name : options.volumes) {
@@ -88,9 +71,10 @@ int token_create(const std::string& socket, const TokenOptions& options) {
   const auto text = new_token_text(), seal_key = new_token_text();
   if (!text || !seal_key) return give_up((text ? seal_key : text).error());
   const auto id = *token_id_in(*text);
-  const AccessToken token{options.name,      options.volumes,      options.read_only, table->status.at("node").at("id"),
-                          token_hash(*text), token_hash(*seal_key)};
-  if (const auto done = write_token(table->session, id, encode_access(token)); !done) return give_up(done.error());
+  const AccessToken token{options.name,          options.volumes,   options.read_only,
+                          table->status.node.id, token_hash(*text), token_hash(*seal_key)};
+  if (const auto done = put_value(table->session, token_row(id), encode_access(token)); !done)
+    return give_up(done.error());
   if (options.json) {
     auto json = token_json(id, token);
     json["token"] = *text;
@@ -98,8 +82,7 @@ int token_create(const std::string& socket, const TokenOptions& options) {
     return kExitDone;
   }
   complain(fmt::format("keep this token secret; it is not shown again. To end it: kinfs token revoke {}", id));
-  if (table->status.value("http", Json()).is_null())
-    complain("note: this host serves no HTTP; http.listen in its configuration turns that on");
+  if (!table->status.http) complain("note: this host serves no HTTP; http.listen in its configuration turns that on");
   fmt::print("{}\n", *text);
   return kExitDone;
 }
@@ -136,7 +119,7 @@ Result<void> revoke_tokens_of(const std::string& socket, const std::string& volu
                                             printable(one.id), volume));
   }
   for (const auto& one : tokens) {
-    if (auto done = write_token(table->session, one.id, ""); !done) return pass(std::move(done));
+    if (auto done = put_value(table->session, token_row(one.id), std::nullopt); !done) return pass(std::move(done));
     complain(fmt::format("token {} is revoked, since it opened only this volume", printable(one.id)));
   }
   return {};
@@ -162,7 +145,8 @@ int token_revoke(const std::string& socket, const TokenOptions& options) {
   if (named.size() > 1)
     return give_up({Errc::kRefused, fmt::format("{} tokens are called {}; give an id from `kinfs token list`",
                                                 named.size(), printable(word))});
-  if (const auto done = write_token(table->session, named.front().id, ""); !done) return give_up(done.error());
+  if (const auto done = put_value(table->session, token_row(named.front().id), std::nullopt); !done)
+    return give_up(done.error());
   fmt::print("Token {} is revoked.\n", printable(named.front().id));
   note_hosts_away(table->status);
   return kExitDone;

@@ -1,6 +1,5 @@
 #include "daemon/cli/kv/volumes.h"
 
-#include <fmt/chrono.h>
 #include <fmt/format.h>
 
 #include <unistd.h>
@@ -27,19 +26,6 @@ using crdt::Type;
 tl::unexpected<Error> volume_name_taken(const std::string& name, const char* holds) {
   return fail(Errc::kExists,
               fmt::format("there is a volume {} already, which holds {}; choose another name", name, holds));
-}
-
-/// Replaces all versions of a row of volume home. With `only_new`, a row that has a value stays as it is.
-Result<void> put_value(Session& session, const RowKey& row, Bytes value, bool only_new = false) {
-  auto begun = session.begin(row);
-  if (!begun) return pass(std::move(begun));
-  if (only_new && begun->got.row.is_live()) return {};
-  auto version = new_version(begun->by, begun->got.row);
-  version.value = std::move(value);
-  std::vector<Dot> all;
-  for (const auto& one : begun->got.row.versions) all.push_back(one.dot);
-  return put_row(session, row, superseding(begun->got.row, all), std::move(version), {.sync = true})
-      .map([](std::size_t) {});
 }
 
 /// Returns the attributes of a new top directory: it belongs to the caller, by the numbers that this host's mount
@@ -77,10 +63,7 @@ Result<void> create_for_files(Session& session, const VolumeOptions& options, co
 }
 
 int change(const VolumeOptions& options, VolumesRequest::Change what, Type type) {
-  if (auto good = check_name(options.name, "a volume's name"); !good) {
-    complain(good.error().text);
-    return kExitUsage;
-  }
+  if (auto good = check_name(options.name, "a volume's name"); !good) return wrong_usage(good.error().text);
   auto session = Session::open(socket_path_of(options.socket));
   if (!session) return give_up(session.error());
   const auto with_files = file_volumes(*session);
@@ -138,11 +121,6 @@ Result<void> remove_named(Session& session, const VolumeOptions& options) {
   return fail(Errc::kNotFound, fmt::format("there is no volume {}; see `kinfs volume list`", printable(options.name)));
 }
 
-std::string created(const Volume& volume) {
-  if (volume.created == Said{}) return "";
-  return fmt::format("{:%Y-%m-%dT%H:%M:%S}Z", fmt::gmtime(volume.created.hlc.physical_ms() / 1000));
-}
-
 }  // namespace
 
 int volume_create(const VolumeOptions& options) {
@@ -156,12 +134,8 @@ int volume_set(const VolumeOptions& options) {
 
 int volume_remove(const VolumeOptions& options) {
   auto session = Session::open(socket_path_of(options.socket));
-  try {
-    const auto done = session.and_then([&](Session& open) { return remove_named(open, options); });
-    return done ? kExitDone : give_up(done.error());
-  } catch (const Json::exception& e) {
-    return give_up_unreadable(e);
-  }
+  const auto done = session.and_then([&](Session& open) { return remove_named(open, options); });
+  return done ? kExitDone : give_up(done.error());
 }
 
 int volume_list(const VolumeOptions& options) {
@@ -184,11 +158,10 @@ int volume_list(const VolumeOptions& options) {
     print_json({{"name", name}, {"kind", "fs"}, {"values", "files"}, {"created", nullptr}});
   }
   for (const auto& v : *volumes) {
-    const auto time = created(v);
     print_json({{"name", v.name},
                 {"kind", "kv"},
                 {"values", std::string(crdt::name_of(v.type))},
-                {"created", time.empty() ? Json() : Json(time)}});
+                {"created", v.created == Said{} ? Json() : Json(utc_time(v.created.hlc.physical_ms()))}});
   }
   return kExitDone;
 }

@@ -18,7 +18,7 @@ void print_nodes(const Json& ring) {
   const auto partitions = ring.at("partitions").get<double>();
   for (const auto& h : ring.at("hosts")) {
     const auto zone = h.at("zone").get<std::string>();
-    const auto holds = h.value("roaming", false)
+    const auto holds = h.at("roaming").get<bool>()
                            ? std::string("roams")
                            : fmt::format("{:.1f} %", 100 * h.at("owned").get<double>() / partitions);
     fmt::print("{:<16} {:>6} {:<16} {:>8} {}\n", h.at("name").get<std::string>(), h.at("weight").get<int>(),
@@ -44,7 +44,7 @@ Result<std::optional<cluster::ChangeMemberRequest>> request_of(const NodesOption
   cluster::ChangeMemberRequest out{host.at("id").get<std::string>(), Change::kShare, false,
                                    host.at("weight").get<std::uint32_t>(), host.at("zone").get<std::string>()};
   if (options.roaming) {
-    if (*options.roaming == host.value("roaming", false)) return std::nullopt;
+    if (*options.roaming == host.at("roaming").get<bool>()) return std::nullopt;
     out.change = *options.roaming ? Change::kRoam : Change::kStay;
     return out;
   }
@@ -127,32 +127,25 @@ int change(const NodesOptions& options, Session& session, const Json& ring, cons
 int nodes(const NodesOptions& options) {
   const bool changes = options.weight || options.zone || options.roaming;
   if (changes == options.host.empty()) {
-    complain(changes ? "name the host to change, as in `kinfs nodes HOST --weight 2`"
-                     : "say what to change: --weight, --zone, or --roaming");
-    return kExitUsage;
+    return wrong_usage(changes ? "name the host to change, as in `kinfs nodes HOST --weight 2`"
+                               : "say what to change: --weight, --zone, or --roaming");
   }
   if (options.zone && !options.zone->empty()) {
-    if (auto good = check_name(*options.zone, "a zone's name"); !good) {
-      complain("--zone: " + good.error().text);
-      return kExitUsage;
-    }
+    if (auto good = check_name(*options.zone, "a zone's name"); !good)
+      return wrong_usage("--zone: " + good.error().text);
   }
   const auto socket = socket_path_of(options.socket);
   auto session = Session::open(socket);
   if (!session) return give_up(session.error());
   auto ring = session->admin("ring");
   if (!ring) return give_up(ring.error());
-  try {
-    if (changes) return change(options, *session, *ring, socket);
-    if (options.json) {
-      print_json(ring->at("hosts"));
-    } else {
-      print_nodes(*ring);
-    }
-    return kExitDone;
-  } catch (const Json::exception& e) {
-    return give_up_unreadable(e);
+  if (changes) return change(options, *session, *ring, socket);
+  if (options.json) {
+    print_json(ring->at("hosts"));
+  } else {
+    print_nodes(*ring);
   }
+  return kExitDone;
 }
 
 }  // namespace kinfs::daemon
