@@ -18,7 +18,7 @@
 #include "daemon/cli/common/host_status.h"
 #include "daemon/cli/common/meter.h"
 #include "daemon/cli/common/process.h"
-#include "daemon/cli/files/ignored_files.h"
+#include "daemon/cli/local/ignored_files.h"
 #include "daemon/cli/setup/launcher.h"
 #include "storage/base/instance.h"
 #include "storage/base/whole_file.h"
@@ -306,7 +306,7 @@ int confirm_backup_password(const std::string& socket) {
 int backup(const BackupOptions& options, const std::string& socket_option) {
   const auto socket = absolute_path(socket_path_of(socket_option));
   if (options.confirms) return confirm_backup_password(socket);
-  auto status = Session::open(socket).and_then([](Session session) { return session.status(); });
+  auto status = status_at(socket);
   if (!status) return give_up(status.error());
   if (options.stops) return stop_daily_backup(socket, *status, options.host.empty() ? status->node.name : options.host);
   auto chosen = options;
@@ -317,10 +317,8 @@ int backup(const BackupOptions& options, const std::string& socket_option) {
     chosen.repository = kept.repository;
     if (options.password_file.empty()) chosen.password_file = kept.password_file;
   }
-  if (chosen.repository.empty()) {
-    complain("name a repository, such as /mnt/disk/backup or sftp:USER@HOST:/PATH; see kinfs-backup(7)");
-    return kExitUsage;
-  }
+  if (chosen.repository.empty())
+    return wrong_usage("name a repository, such as /mnt/disk/backup or sftp:USER@HOST:/PATH; see kinfs-backup(7)");
   auto repository = checked_repository(chosen.repository);
   if (!repository) return give_up(repository.error());
   return BackupRun(chosen, socket, std::move(*status), std::move(*repository)).run();

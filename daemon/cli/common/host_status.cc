@@ -15,7 +15,7 @@
 #include <map>
 #include <sstream>
 
-#include "cluster/core/members/layout.h"
+#include "cluster/core/layout/layout.h"
 #include "daemon/base/config.h"
 #include "daemon/cli/common/conflict_search.h"
 #include "daemon/cli/common/fstab.h"
@@ -105,7 +105,7 @@ UserMounts mounts_beside_fstab(const std::string& socket) {
     const auto& mount = one.second;
     if (mount.is_own) return false;
     return !mount.is_wanted || fstab_decides(socket, mount.volume, one.first) ||
-           (!mount_at(one.first) && mounted_volumes(socket).contains(mount.volume));
+           (!fs::mounted_at(one.first) && mounted_volumes(socket).contains(mount.volume));
   });
   return out;
 }
@@ -127,7 +127,7 @@ std::map<std::string, MountState> states_of_mounts(const std::string& socket, co
   std::map<std::string, MountState> by_device;
   for (const auto& [directory, mount] : topmost) {
     if (mount.type == "autofs" && listed.contains(directory)) out[directory] = ask_systemd(directory);
-    if (mount.type != kinfs::fs::kMountType) continue;
+    if (!is_kinfs(mount)) continue;
     const auto note = kinfs::fs::read_mount_note(mount);
     const bool is_named = listed.contains(directory) || of_user.contains(directory);
     if (!is_named && !(note && absolute_path(note->socket) == socket)) continue;

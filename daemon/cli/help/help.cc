@@ -91,9 +91,8 @@ int refuse_topic(const CommandOutline& parent, const std::string& path, const st
   std::vector<std::string> names(parent.commands.size());
   std::ranges::transform(parent.commands, names.begin(), &CommandOutline::name);
   const auto near = nearest_name(word, names);
-  complain(fmt::format("there is no command{0} {1}{2}; see `kinfs help{0}`", path, printable(word),
-                       near.empty() ? "" : " (did you mean " + near + "?)"));
-  return kExitUsage;
+  return wrong_usage(fmt::format("there is no command{0} {1}{2}; see `kinfs help{0}`", path, printable(word),
+                                 near.empty() ? "" : " (did you mean " + near + "?)"));
 }
 
 }  // namespace
@@ -119,7 +118,7 @@ int help(const CommandOutline& root, const std::vector<std::string>& path) {
   print_section("Options", help_rows_of(command->options));
   print_wrapped("\n" + command->footer);
   const auto more = command->commands.empty() ? "" : fmt::format("`kinfs help{} COMMAND` explains a command. ", words);
-  print_wrapped(more + "`man kinfs` has the details.");
+  print_wrapped(more + "`man kinfs` has the details; for keys, see `man kinfs-keys`.");
   return kExitDone;
 }
 

@@ -22,7 +22,7 @@ namespace {
 
 /// Says what a host that was removed as lost can still do. It comes before the wait, which may be long.
 void say_what_lost_allows(const Status& status, const std::string& host) {
-  for (const auto& stolen : items_of(status.stolen)) {
+  for (const auto& stolen : status.stolen) {
     if (stolen.name == host || stolen.id == host) return;
   }
   complain(
@@ -122,8 +122,7 @@ void drop_own_history(Session& session, const Status& status, std::string* excep
 
 /// A near host may have refused some changes while this host was leaving.
 int tell_departure(const std::string& socket, bool has_exceptions) {
-  auto session = Session::open(socket);
-  const auto status = session ? session->status() : pass(std::move(session));
+  const auto status = status_at(socket);
   if (!status) return give_up(status.error());
   const auto& data = status->disk.path;
   const auto has_left = fmt::format("{} has left cluster {}", status->node.name, status->cluster.id);
@@ -177,7 +176,7 @@ int leave(const LeaveOptions& options) {
   const auto socket = socket_path_of(options.socket);
   if (!options.stolen.empty()) return shut_out(socket, options.stolen);
   const bool self_leaves = options.lost.empty();
-  if (self_leaves && options.force) return complain("--force requires --lost"), kExitUsage;
+  if (self_leaves && options.force) return wrong_usage("--force requires --lost");
   if (self_leaves) {
     if (const auto mounted = mounted_through(socket); !mounted.empty()) {
       return give_up(

@@ -112,23 +112,18 @@ int stop_half_done(const Error& error) {
 std::vector<std::string> unseen(const std::string& socket) {
   std::vector<std::string> names;
   wait_until(kSeenMs, [&] {
-    auto session = Session::open(socket);
-    auto status = session ? session->admin("status") : Result<Json>(fail(Errc::kUnavailable, ""));
+    const auto status = status_at(socket);
     if (!status) return false;
     names.clear();
-    for (const auto& h : status->value("hosts", Json::array())) {
-      if (h.value("state", "") != "up") names.push_back(h.value("name", ""));
+    for (const auto& h : status->hosts) {
+      if (!h.is_up()) names.push_back(h.name);
     }
     return names.empty();
   });
   return names;
 }
 
-bool roams(const Config& config) {
-  auto session = Session::open(config.socket);
-  const auto status = session ? session->admin("status") : Result<Json>(fail(Errc::kUnavailable, ""));
-  return status && status->value("node", Json::object()).value("roaming", false);
-}
+bool roams(const Config& config) { return status_at(config.socket).value_or(Status()).node.roaming; }
 
 void say_how_it_works(bool is_to_roam, const Config& config, const cluster::Invitation& invitation) {
   if (is_to_roam && !roams(config)) {
@@ -171,37 +166,33 @@ int init(const InitOptions& options) {
 int invite(const InviteOptions& options) {
   const auto seconds = parse_duration_s(options.valid);
   if (!seconds) {
-    complain(fmt::format("--valid {} is not a duration; write numbers with units, such as 30min, 1h30m, 2d or 1w",
-                         printable(options.valid)));
-    return kExitUsage;
+    return wrong_usage(
+        fmt::format("--valid {} is not a duration; write numbers with units, such as 30min, 1h30m, 2d or 1w",
+                    printable(options.valid)));
   }
   const auto guest = options.dial.empty() ? "" : full_address(options.dial, parse_address(Config().listen)->second);
   const auto numbers = check_dialled(guest) ? cluster::numeric_addresses(guest) : std::vector<std::string>();
   if (!guest.empty() && numbers.empty()) {
-    complain(fmt::format("--dial {} names no host; give the new host's name or address, as HOST or HOST:PORT",
-                         printable(options.dial)));
-    return kExitUsage;
+    return wrong_usage(fmt::format("--dial {} names no host; give the new host's name or address, as HOST or HOST:PORT",
+                                   printable(options.dial)));
   }
   auto session = Session::open(socket_path_of(options.socket));
   if (!session) return give_up(session.error());
   auto invited = session->admin("invite", {std::to_string(*seconds)});
   if (!invited) return give_up(invited.error());
-  const auto word = invited->value("word", "");
+  const std::string word = invited->at("word");
   const auto code = guest.empty() ? with_own_address(word) : with_dialling(*session, word, guest, numbers);
   if (!code) return give_up(code.error());
   fmt::print("{}\n", *code);
   fmt::print(stderr,
              "kinfs: with `kinfs join CODE` one host can join, until {}; keep the code secret, like a password\n",
-             kinfs::fs::as_local_time(invited->value("expires", "")));
+             kinfs::fs::as_local_time(invited->at("expires")));
   return kExitDone;
 }
 
 int join(const JoinOptions& options) {
   auto invitation = invitation_of(options.word);
-  if (!invitation) {
-    complain(invitation.error().text);
-    return kExitUsage;
-  }
+  if (!invitation) return wrong_usage(invitation.error().text);
   auto wanted = options.host;
   if (wanted.address.empty()) wanted.address = invitation->dials;
   auto host = NewHost::look(wanted);

@@ -1,0 +1,20 @@
+#include "cluster/core/effects/dot_reservation.h"
+
+#include <utility>
+
+namespace kinfs::cluster {
+
+void DotReservation::tick() {
+  if (run_.now.mono_ms < next_ms_) return;
+  const auto record = disk_.dots.extend(run_.clock.last(), run_.now.wall_ms);
+  if (!record) return;
+  const auto origin = run_.new_id();
+  effects_.on_save_failure(origin, [this](const Error&) {
+    disk_.dots.not_reserved();
+    next_ms_ = run_.now.mono_ms + kSaveAgainMs;
+  });
+  effects_.save(origin, {.meta = *record});
+  effects_.after_sync(origin, [this, record = *record] { disk_.dots.reserved(record); });
+}
+
+}  // namespace kinfs::cluster
