@@ -516,7 +516,8 @@ struct Message {
   Body body;
   std::uint64_t ban_sum = 0;  // see ring/ban_list.h
   Bans bans = {};
-  std::uint32_t format = kFormat;  // of the sender; if it is another one, the message has only its hosts and its ttl
+  std::uint32_t format =
+      kFormatNumber;     // of the sender; if it is another one, the message has only its hosts and its ttl
   Bytes lane_word = {};  // from one transport to the other (net/lanes.h)
   bool lacks_rows = false;  // the sender's disk is new, older or damaged, and not filled yet
   bool is_compressed = false;  // on the line, as far as that pays
@@ -549,7 +550,7 @@ struct ClientFrame {
   std::uint32_t ttl_ms = 0;  // requests only
   Hlc hlc;
   std::variant<Request, Answer> body;
-  std::uint32_t format = kFormat;  // of the sender; if it is another one, the body says nothing but its kind
+  std::uint32_t format = kFormatNumber;  // of the sender; if it is another one, the body says nothing but its kind
 };
 
 }  // namespace kinfs::cluster

@@ -149,7 +149,7 @@ bool Elsewhere::read_one(Heard& heard) {
   if (message.parts > 2 || payload.size() > kMaxBlockBytes) return false;
   auto received = receive_client_frame(message.header.view(), message.parts == 2 ? share(Bytes(payload)) : nullptr);
   if (!received || !std::holds_alternative<Answer>(received->value.body)) return false;
-  if (received->value.format != kFormat) {
+  if (received->value.format != kFormatNumber) {
     reason_ = "runs another release of kinfs";
     return false;
   }

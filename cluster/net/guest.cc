@@ -50,10 +50,10 @@ std::optional<Result<Answer>> Guest::answer() {
       return fail(Errc::kCorrupt, fmt::format("the answer of {} cannot be read; does it run another version of kinfs?",
                                               invitation_.host));
     }
-    if (received->value.format != kFormat) {
+    if (received->value.format != kFormatNumber) {
       return fail(Errc::kRefused,
                   fmt::format("{} runs {} release of kinfs than this host: give both the same one", invitation_.host,
-                              received->value.format < kFormat ? "an older" : "a newer"));
+                              received->value.format < kFormatNumber ? "an older" : "a newer"));
     }
     if (received->value.id == last_id_) return std::move(*answer);  // else it came too late
   }

@@ -96,7 +96,7 @@ void RemoteClients::take(std::uint64_t number, Connection& c, ByteView header, S
     return mute(c, received ? "it sent an answer; clients send requests" : received.error().text);
   }
   auto& request = received->value;
-  if (request.format != kFormat) {
+  if (request.format != kFormatNumber) {
     ++counters_.malformed;
     send(c,
          answer_of(request.id, Error{Errc::kRefused, "the two hosts run different releases: upgrade the older one"}));

@@ -284,7 +284,7 @@ struct UnixServer::Impl {
       ++counters.dropped_late;
       return reply(c.id, request.id, Error{Errc::kTimeout, "the request came to the daemon after its deadline"});
     }
-    if (request.format != kFormat) {
+    if (request.format != kFormatNumber) {
       const auto* words = "kinfsd is of another release than this program; start this program again";
       return reply(c.id, request.id, Error{Errc::kRefused, words});
     }

@@ -92,7 +92,7 @@ Result<Received<Message>> receive_message(ByteView bytes, SharedBytes payload) {
   m.to = decoder.node(in.to());
   m.ttl_ms = out.hop.ttl_ms;
   m.format = in.format();
-  if (m.format != kFormat) return out;
+  if (m.format != kFormatNumber) return out;
   m.id = in.id();
   m.layout = {in.layout_number(), in.layout_hash()};
   m.is_compressed = *header != *outer || in.payload_is_compressed();  // a rate limit encodes it again for its size
@@ -123,7 +123,7 @@ Result<Received<ClientFrame>> receive_client_frame(ByteView bytes, SharedBytes p
   frame.ttl_ms = in.ttl_ms();
   frame.hlc = {in.hlc()};
   frame.format = in.format();
-  if (frame.format != kFormat && in.body_case() != wire::ClientHeader::BODY_NOT_SET) {
+  if (frame.format != kFormatNumber && in.body_case() != wire::ClientHeader::BODY_NOT_SET) {
     const auto words = fmt::format("kinfsd is of another release than this program; {}", kFinishUpgrade);
     if (in.has_answer()) frame.body = Answer{Error{Errc::kFormat, words}};
     return out;

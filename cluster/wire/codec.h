@@ -8,7 +8,7 @@
 
 namespace kinfs::cluster {
 
-/// Marks a header of kinfs. All releases have this one, so that they can tell each other their format (kFormat).
+/// Marks a header of kinfs. All releases have this one, so that they can tell each other their format (kFormatNumber).
 inline constexpr std::uint32_t kProtocolVersion = 2;
 /// Enough for a row that eight sides of a cut have each filled up to its limit.
 inline constexpr std::size_t kMaxHeaderBytes = 8 * kMaxRowBytes;

@@ -99,7 +99,7 @@ struct Status {
     struct Behind {
       std::string host, reason;
     };
-    std::uint32_t level = kFormat, latest = kFormat;
+    std::uint32_t level = kFormatNumber, latest = kFormatNumber;
     std::vector<Behind> behind;
   };
   struct Node {

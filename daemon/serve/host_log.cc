@@ -41,7 +41,7 @@ void HostLog::look_at_members() {
 void HostLog::look_at_presence(const cluster::PeerView& peer, std::int64_t mono_ms) {
   constexpr std::int64_t kHourMs = 3'600'000;
   auto& seen = presence_[peer.member.node];
-  if (std::exchange(seen.format, peer.format) != peer.format && peer.format != kFormat)
+  if (std::exchange(seen.format, peer.format) != peer.format && peer.format != kFormatNumber)
     write_(true, fmt::format("{} runs another release, and counts as away; upgrade the older host", peer.member.name));
   const bool is_up = peer.last_heard_ms >= 0 && !peer.suspected;
   const bool roams = node_.roams(peer.member.node);

@@ -40,7 +40,7 @@ class HostLog {
     std::int64_t hour_began_ms = 0;
     int lines = 0;  // in that hour
     std::optional<std::int64_t> warning_due_ms;
-    std::uint32_t format = kFormat;
+    std::uint32_t format = kFormatNumber;
   };
   void look_at_presence(const cluster::PeerView& peer, std::int64_t mono_ms);
   void look_at_members();

@@ -17,7 +17,7 @@ constexpr std::size_t kPieceBytes = 16'000;  // the number of an ioctl has 14 bi
 constexpr std::size_t kHeadBytes = 9;
 constexpr std::size_t kLoadBytes = kPieceBytes - kHeadBytes;
 constexpr std::size_t kMostBytesOfUser = 2 * kMostTextBytes;
-constexpr unsigned kControlCommand = _IOC(_IOC_READ | _IOC_WRITE, 'k', 0xD0 + kFormat, kPieceBytes);
+constexpr unsigned kControlCommand = _IOC(_IOC_READ | _IOC_WRITE, 'k', 0xD0 + kFormatNumber, kPieceBytes);
 constexpr char kMorePieces = '+', kLastPiece = '.', kAskForPiece = '?';
 
 Bytes first_piece(ByteView message) {

@@ -60,7 +60,7 @@ Result<void> write_file_synced(const std::string& path, std::string_view text, i
   return {};
 }
 
-std::string format_line() { return fmt::format("{}{}\n", kFormatPrefix, kFormat); }
+std::string format_line() { return fmt::format("{}{}\n", kFormatPrefix, kFormatNumber); }
 
 bool exists(const std::string& path) {
   std::error_code ignored;
@@ -154,11 +154,11 @@ Result<std::uint32_t> stored_format(const std::string& directory) {
                                    " does not name a version of kinfs: this is not a kinfs data directory, or its "
                                    "FORMAT file is damaged. Nothing was changed; name another directory");
   }
-  if (version >= kOldestFormat && version <= kFormat) return version;
+  if (version >= kOldestFormat && version <= kFormatNumber) return version;
   return fail(Errc::kFormat,
               fmt::format("{} was written in format {}, this kinfs knows format {}. Nothing was changed; use a kinfs "
                           "{} that knows it, or another directory",
-                          directory, version, kFormat, version > kFormat ? "new enough" : "old enough"));
+                          directory, version, kFormatNumber, version > kFormatNumber ? "new enough" : "old enough"));
 }
 
 Result<void> DataDirectory::check_format() {
@@ -166,9 +166,9 @@ Result<void> DataDirectory::check_format() {
   if (fresh_) return {};
   const auto format = stored_format(path_);
   if (!format) return tl::unexpected(format.error());
-  if (*format == kFormat) return {};
+  if (*format == kFormatNumber) return {};
   // One digit changes in place, so a crash leaves either number, and a full disk needs no room.
-  static_assert(kFormat < 10);
+  static_assert(kFormatNumber < 10);
   return write_file_synced(path_ + std::string(kFormatFile), format_line(), /*flags=*/0);
 }
 

@@ -34,7 +34,7 @@ Result<std::uint32_t> stored_format(const std::string& directory);
 class DataDirectory {
  public:
   /// Locks the directory and checks its format. A foreign directory stays as it was, to the byte. One of an earlier
-  /// format has kFormat on disk when this returns, so no earlier release opens what is written afterwards.
+  /// format has kFormatNumber on disk when this returns, so no earlier release opens what is written afterwards.
   static Result<DataDirectory> claim(const std::string& path);
 
   /// Whether the directory is new and commit() has not been called: the contents are incomplete, and may be made

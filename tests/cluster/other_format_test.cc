@@ -19,7 +19,7 @@ class OtherFormat : public CoreTest {
 
 TEST_F(OtherFormat, ItsHostGetsNoAnswerAndIsNamedUntilItIsUpgraded) {
   start();
-  for (const auto format : {0U, 4U, kFormat + 1}) {
+  for (const auto format : {0U, 4U, kFormatNumber + 1}) {
     for (int turn = 0; turn < 50; ++turn) {
       tick(100);
       says(format, Pong{});
@@ -30,9 +30,9 @@ TEST_F(OtherFormat, ItsHostGetsNoAnswerAndIsNamedUntilItIsUpgraded) {
     EXPECT_TRUE(peer().suspected);
     EXPECT_EQ(peer().format, format);
   }
-  says(kFormat, Pong{});
+  says(kFormatNumber, Pong{});
   EXPECT_FALSE(peer().suspected);
-  EXPECT_EQ(peer().format, kFormat);
+  EXPECT_EQ(peer().format, kFormatNumber);
 }
 
 TEST_F(OtherFormat, ItsHostIsNotTakenForLost) {

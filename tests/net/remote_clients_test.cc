@@ -131,7 +131,7 @@ TEST(RemoteClients, AClientOfAnotherFormatIsToldWhyAndSentOn) {
   const Identity a, b;
   FakeRemote daemon(b, {a.member, b.member});
   RawClient client(a.client_keys(), b.member);
-  ASSERT_TRUE(client.send(encode(ClientFrame{1, 1000, {}, Request{UsageRequest{}}, kFormat + 1}).header));
+  ASSERT_TRUE(client.send(encode(ClientFrame{1, 1000, {}, Request{UsageRequest{}}, kFormatNumber + 1}).header));
   EXPECT_EQ(std::get<Error>(std::get<Answer>(client.next().value().body)).code, Errc::kRefused);
   EXPECT_EQ(client.next().value().id, ClientFrame::kFarewell);
   EXPECT_EQ(daemon.counters().requests, 0u);

@@ -138,7 +138,7 @@ struct PeerView {
   std::uint64_t owes_us = 0;        // Pong::owes_you, as it said last
   std::uint32_t given_percent = 0;  // see Pong
   bool is_unasked = false;          // this node rests, and the peer has answered the last probe
-  std::uint32_t format = kFormat;   // as it said last; a peer with another one counts as away
+  std::uint32_t format = kFormatNumber;  // as it said last; a peer with another one counts as away
 };
 
 /// A host that is shut out (members/bans.h).

@@ -167,7 +167,7 @@ std::vector<BanView> BanKeeper::view() const {
     view.node = node;
     for (const auto host : ring_.placement.hosts()) {
       if (!counts(host) || ban.heard.contains(host)) continue;
-      (ring_.peers.format_of(host) != kFormat ? view.unable : view.not_heard).push_back(host);
+      (ring_.peers.format_of(host) != kFormatNumber ? view.unable : view.not_heard).push_back(host);
     }
     for (const auto host : let_in_by(history, node)) {
       if (counts(host) && host != run_.config.self) view.let_in.push_back(host);

@@ -48,7 +48,7 @@ void Heartbeat::tick() {
 
 bool Heartbeat::note_format(const Message& message) {
   peers_.has_format(message.from, message.format);
-  return message.format == kFormat;
+  return message.format == kFormatNumber;
 }
 
 void Heartbeat::note_sender(const Message& message) {

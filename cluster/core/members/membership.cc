@@ -217,7 +217,7 @@ std::optional<Error> Membership::objection_to_excuse(NodeId node, bool force) co
         name_of(node) +
         " answers, so it is not lost. Run 'kinfs leave' on that host, which first copies its data to the others");
   }
-  if (ring_.peers.format_of(node) != kFormat) {
+  if (ring_.peers.format_of(node) != kFormatNumber) {
     return refused(name_of(node) + " has called with another release of kinfs, so it is not lost: upgrade all hosts. " +
                    "To remove it anyway, add --force");
   }

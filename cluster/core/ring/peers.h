@@ -53,8 +53,8 @@ class Peers {
   bool is_full(NodeId node) const { return peers_.contains(node) && peers_.at(node).pong.full; }
   /// As the peer said last.
   bool grants_leases(NodeId node) const { return peers_.contains(node) && peers_.at(node).pong.grants_leases; }
-  /// As the peer said last; kFormat until it has said any.
-  std::uint32_t format_of(NodeId node) const { return peers_.contains(node) ? peers_.at(node).format : kFormat; }
+  /// As the peer said last; kFormatNumber until it has said any.
+  std::uint32_t format_of(NodeId node) const { return peers_.contains(node) ? peers_.at(node).format : kFormatNumber; }
   /// Pong::needs_stamp, as the peer said last; nullopt: it has sent no pong since this start.
   std::optional<std::uint32_t> needs_stamp(NodeId node) const {
     const auto it = peers_.find(node);
@@ -149,7 +149,7 @@ class Peers {
     RoundTrip round_trip;
     Pong pong;  // the last one
     std::uint64_t pongs = 0;
-    std::uint32_t format = kFormat;
+    std::uint32_t format = kFormatNumber;
     std::optional<std::int64_t> clock_ahead_ms;  // the lesser of the last two differences
     std::optional<std::int64_t> last_ahead_ms;
     bool knows_us = false;         // has answered a ping that described this node, since its last start

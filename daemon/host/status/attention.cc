@@ -33,10 +33,10 @@ void add_peer(const cluster::Node& node, const cluster::PeerView& peer, std::vec
   const auto add = [&](Problem::Kind kind, const char* predicate, const char* way_out) {
     out.push_back(problem_of(kind, peer.member.name, predicate, way_out));
   };
-  if (peer.format < kFormat) add(kHostOutdated, "needs an upgrade", kUpgradeIt);
-  if (peer.format > kFormat) add(kHostOutdated, "runs a newer release", "upgrade kinfs on this host");
+  if (peer.format < kFormatNumber) add(kHostOutdated, "needs an upgrade", kUpgradeIt);
+  if (peer.format > kFormatNumber) add(kHostOutdated, "runs a newer release", "upgrade kinfs on this host");
   if (!node.roams(peer.member.node)) {
-    const bool is_needed = !node.roams(node.self()) && peer.format == kFormat;
+    const bool is_needed = !node.roams(node.self()) && peer.format == kFormatNumber;
     const bool was_heard = peer.last_heard_ms >= 0;
     if (is_needed && !was_heard) add(kHostUnseen, "has not answered yet", kBringItBack);
     if (is_needed && was_heard && peer.suspected) add(kHostDown, "is down", kBringItBack);

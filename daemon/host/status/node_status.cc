@@ -93,9 +93,9 @@ Status::Space space_of(const cluster::Node& node) {
 Status::Format format_of(const cluster::Node& node) {
   Status::Format out;
   for (const auto& peer : node.peers()) {
-    if (peer.format == kFormat) continue;
+    if (peer.format == kFormatNumber) continue;
     out.behind.push_back(
-        {peer.member.name, peer.format < kFormat
+        {peer.member.name, peer.format < kFormatNumber
                                ? "runs an older release, and counts as away until you upgrade it"
                                : "runs a newer release, and counts as away until you upgrade this host"});
   }
