@@ -40,6 +40,7 @@ target_sources(kinfs_cli PRIVATE backup/backup.cc backup/backup_files.cc backup/
 target_sources(kinfs_cli PRIVATE files/ignored_copy.cc)
 target_sources(kinfs_cli PRIVATE backup/inventory.cc backup/same_disk.cc backup/shell_variables.cc
                common/backup_password.cc files/writer_check.cc)
+target_sources(kinfs_cli PRIVATE setup/upgrade.cc)
 pkg_check_modules(GIT2 REQUIRED IMPORTED_TARGET libgit2)
 target_link_libraries(kinfs_cli PRIVATE PkgConfig::GIT2 PkgConfig::SYSTEMD)
 

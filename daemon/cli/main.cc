@@ -48,6 +48,7 @@
 #include "daemon/cli/setup/reset.h"
 #include "daemon/cli/setup/setup.h"
 #include "daemon/cli/setup/umount.h"
+#include "daemon/cli/setup/upgrade.h"
 #include "daemon/cli/state/copies.h"
 #include "daemon/cli/state/scrub.h"
 #include "daemon/cli/state/status.h"
@@ -88,6 +89,7 @@ struct Words {
   InviteOptions invite;
   JoinOptions join;
   LeaveOptions leave;
+  UpgradeOptions upgrade;
   ResetOptions reset;
   ReplaceDiskOptions disk;
   ExportOptions exported;
@@ -220,6 +222,10 @@ void add_set_up(CLI::App& app, Words& w, Run& run) {
 }
 
 void add_recovery(CLI::App& app, Words& w, Run& run) {
+  auto* u = app.add_subcommand("upgrade", "switch this host's daemon and mounts to the release that is installed");
+  u->add_option("--config", w.upgrade.config, "the configuration of the host")->check(is_word);
+  u->add_flag(kIsDueOption, w.upgrade.only_asks)->group("");
+  u->callback([&] { run = [&] { return upgrade(w.upgrade, w.socket); }; });
   auto* d = app.add_subcommand("replace-disk", "move this host's data to a new disk, or fetch it from the other hosts");
   d->add_option("CODE", w.disk.code, "if the old disk is lost: a code from `kinfs invite` on another host")
       ->check(is_word);
@@ -700,8 +706,9 @@ int exit_code_after_output(int code) {
 /// Returns an exit code.
 int use_instance(const std::string& command, const Words& w) {
   const auto is_among = [&](std::initializer_list<const char*> all) { return std::ranges::count(all, command) != 0; };
-  auto how = is_among({"leave", "reset", "replace-disk"}) ? InstanceBy::kKnownName : InstanceBy::kContext;
-  if (is_among({"init", "join"}) || !w.reset.config.empty() || !w.disk.config.empty()) how = InstanceBy::kAnyName;
+  auto how = is_among({"leave", "reset", "replace-disk", "upgrade"}) ? InstanceBy::kKnownName : InstanceBy::kContext;
+  if (is_among({"init", "join"}) || !(w.reset.config + w.disk.config + w.upgrade.config).empty())
+    how = InstanceBy::kAnyName;
   if (const auto chosen = choose_instance(w.instance, w.socket, how); !chosen) {
     complain(chosen.error().text);
     return kExitUsage;

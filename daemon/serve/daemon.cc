@@ -47,6 +47,7 @@
 #include "daemon/serve/loop_platform.h"
 #include "daemon/serve/metrics.h"
 #include "daemon/serve/notify.h"
+#include "daemon/serve/old_mounts.h"
 #include "daemon/serve/rebuild.h"
 #include "daemon/serve/run_file.h"
 #include "daemon/serve/scrub_place.h"
@@ -196,6 +197,7 @@ Result<void> Daemon::Impl::open_all() {
   if (!members) return pass(std::move(members));
   announce(*members, *keys);
   self = cluster::node_id_of(keys->public_key);
+  if (auto alone = check_no_old_mount(config); !alone) return alone;
   if (auto there = check_data_disk(config, keys->public_key); !there) return there;
   if (auto opened = open_store(); !opened) return opened;
   auto pinned = Pins::open(config.data_dir);

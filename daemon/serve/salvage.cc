@@ -6,6 +6,7 @@
 #include "daemon/base/remains.h"
 #include "daemon/serve/local_node.h"
 #include "daemon/serve/lost_folders.h"
+#include "daemon/serve/old_mounts.h"
 #include "daemon/serve/rebuild.h"
 #include "storage/base/printable.h"
 #include "storage/disk/raw_files.h"
@@ -85,6 +86,7 @@ Result<void> salvage_store(const Config& config, const std::string& path, bool i
 }  // namespace
 
 Result<void> salvage(const Config& config) {
+  if (auto alone = check_no_old_mount(config); !alone) return alone;
   bool has_salvaged = false;
   for (const bool is_local : {false, true}) {
     const auto path = is_local ? LocalNode::path_of(config) : config.data_dir;
