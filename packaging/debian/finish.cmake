@@ -19,3 +19,6 @@ endforeach()
 set(autostart "${CPACK_TEMPORARY_INSTALL_DIRECTORY}/programs/etc/xdg/autostart")
 execute_process(COMMAND install -D -m 644 -t ${autostart} ${root}/kinfs/kinfs-notify.desktop COMMAND_ERROR_IS_FATAL ANY)
 file(REMOVE "${root}/kinfs/kinfs-notify.desktop")
+execute_process(COMMAND install -D -m 644 ${CPACK_KINFS_PACKAGING}/debian/needrestart.conf
+                ${CPACK_TEMPORARY_INSTALL_DIRECTORY}/programs/etc/needrestart/conf.d/kinfs.conf
+                COMMAND_ERROR_IS_FATAL ANY)

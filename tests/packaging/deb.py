@@ -24,6 +24,7 @@ GUIDES = ["README.md", "GUIDE.md", "ARCHITECTURE.md", "CONTRIBUTING.md", "SECURI
           *glob.glob("man/internals/*.md", root_dir=SOURCE), *glob.glob("daemon/web/*.png", root_dir=SOURCE)]
 EXAMPLE = "usr/share/doc/kinfs/examples/kinfs.toml"
 AUTOSTART = "etc/xdg/autostart/kinfs-notify.desktop"
+NEEDRESTART = "etc/needrestart/conf.d/kinfs.conf"
 UNIT = "usr/lib/systemd/system/kinfsd.service"
 TEMPLATE = "usr/lib/systemd/system/kinfsd@.service"
 
@@ -70,7 +71,7 @@ class DebTest(unittest.TestCase):
             self.assertIn(name, depends)
         self.assertNotRegex(depends, "httplib|civetweb|prometheus-cpp-pull")  # libmicrohttpd serves all HTTP
         # What kinfs init writes is the host's own: an upgrade never asks about it.
-        self.assertEqual(self.must("cat", os.path.join(self.control, "conffiles")), f"/{AUTOSTART}\n")
+        self.assertEqual(self.must("cat", os.path.join(self.control, "conffiles")), f"/{AUTOSTART}\n/{NEEDRESTART}\n")
 
     def test_contents(self):
         expected = set(PROGRAMS) | {UNIT, TEMPLATE, EXAMPLE} | {f"usr/share/man/{p}.gz" for p in PAGES} | {
@@ -79,7 +80,7 @@ class DebTest(unittest.TestCase):
         expected.add("usr/share/doc/kinfs/examples/cart.py")
         expected |= {f"usr/share/doc/kinfs/examples/{name}"
                      for name in glob.glob("devices/*", root_dir=os.path.join(SOURCE, "packaging"))}
-        expected |= {AUTOSTART, "usr/share/applications/kinfs.desktop",
+        expected |= {AUTOSTART, NEEDRESTART, "usr/share/applications/kinfs.desktop",
                      "usr/share/icons/hicolor/scalable/apps/kinfs.svg"}
         for shell, script in (("bash", "bash-completion/completions/kinfs"), ("zsh", "zsh/vendor-completions/_kinfs"),
                               ("fish", "fish/vendor_completions.d/kinfs.fish")):
@@ -164,13 +165,15 @@ class DebTest(unittest.TestCase):
             self.assertIn(line + "\n", text)
 
     def script(self, name, *arguments, root):
-        """Runs a maintainer script with paths below `root` and programs that only say how they were called."""
+        """Runs a maintainer script with paths below `root` and programs that only say how they were called.
+        `kinfs` succeeds only if the file "due" there has its arguments as a line."""
         tools = os.path.join(root, "tools")
         os.makedirs(tools, exist_ok=True)
         for tool in ("adduser", "chown", "deb-systemd-helper", "deb-systemd-invoke", "dpkg-statoverride", "install",
-                     "systemctl"):
+                     "kinfs", "systemctl"):
+            outcome = {"dpkg-statoverride": "false", "kinfs": f'grep -qsxe "$*" "{root}/due"'}.get(tool, "true")
             with open(os.path.join(tools, tool), "w", encoding="utf-8") as out:
-                out.write(f'#!/bin/sh\necho "{tool} $*" >>"{root}/calls"\n[ {tool} != dpkg-statoverride ]\n')
+                out.write(f'#!/bin/sh\necho "{tool} $*" >>"{root}/calls"\n{outcome}\n')
             os.chmod(os.path.join(tools, tool), 0o755)
         with open(os.path.join(self.control, name), encoding="utf-8") as file:
             text = re.sub(r"(?<![\w.])/(etc|var|run|proc)/", lambda m: f"{root}/{m.group(1)}/", file.read())
@@ -205,6 +208,28 @@ class DebTest(unittest.TestCase):
         said, calls = self.script("postinst", "configure", "", root=root)
         self.assertEqual(said, "")
         self.assertIn("deb-systemd-invoke restart kinfsd.service", calls)
+
+    def test_an_upgrade_leaves_a_daemon_with_older_mounts_alone(self):
+        root = self.fresh_root()
+        for folder in ("etc/kinfs", "etc/kinfs/instances/club", "etc/kinfs/instances/work"):
+            os.makedirs(f"{root}/{folder}", exist_ok=True)
+            self.must("touch", f"{root}/{folder}/node.key", f"{root}/{folder}/kinfs.toml")
+
+        def spares():
+            """Returns the patterns of the units that needrestart leaves alone."""
+            with open(self.at(NEEDRESTART), encoding="utf-8") as file:
+                text = file.read().replace("/run/", f"{root}/run/")
+            return self.must("perl", "-e", text + "print keys %{$nrconf{override_rc}}")
+        self.assertEqual(self.script("postinst", "configure", "0.5.0", root=root)[1].count("invoke restart"), 3)
+        self.assertNotIn("kinfsd", spares())
+        with open(f"{root}/due", "w", encoding="utf-8") as out:
+            out.write("--instance default upgrade --is-due\n--instance work upgrade --is-due\n")
+        said, calls = self.script("postinst", "configure", "0.5.0", root=root)
+        self.assertEqual(re.findall(r"invoke (.*)", calls), ["restart kinfsd@club.service"])
+        self.assertIn("reboot, or run `sudo kinfs --instance work upgrade`", said)
+        self.assertIn("kinfsd", spares())
+        shutil.rmtree(f"{root}/etc/kinfs/instances")
+        self.assertIn("`sudo kinfs upgrade`", self.script("postinst", "configure", "0.5.0", root=root)[0])
 
     def test_a_removal_stops_and_a_purge_leaves_data_and_key(self):
         root = self.fresh_root()
