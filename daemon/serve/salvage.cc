@@ -3,10 +3,10 @@
 #include <fmt/format.h>
 #include <unistd.h>
 
+#include "daemon/base/old_mounts.h"
 #include "daemon/base/remains.h"
 #include "daemon/serve/local_node.h"
 #include "daemon/serve/lost_folders.h"
-#include "daemon/serve/old_mounts.h"
 #include "daemon/serve/rebuild.h"
 #include "storage/base/printable.h"
 #include "storage/disk/raw_files.h"

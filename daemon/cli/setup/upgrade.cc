@@ -7,13 +7,13 @@
 #include <filesystem>
 #include <sstream>
 
+#include "daemon/base/old_mounts.h"
 #include "daemon/cli/common/fstab.h"
 #include "daemon/cli/common/mounts.h"
 #include "daemon/cli/common/user_mounts.h"
 #include "daemon/cli/setup/launcher.h"
 #include "daemon/cli/setup/mount_end.h"
 #include "daemon/cli/setup/umount.h"
-#include "daemon/serve/old_mounts.h"
 #include "fs/mount/mount_note.h"
 #include "storage/base/whole_file.h"
 

@@ -1,4 +1,4 @@
-#include "daemon/serve/old_mounts.h"
+#include "daemon/base/old_mounts.h"
 
 #include <fmt/format.h>
 #include <sys/stat.h>
