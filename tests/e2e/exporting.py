@@ -10,7 +10,7 @@ import unittest
 import lab as e2e
 from joining import ATTENTION, DONE, REFUSED
 from lab import Lab, must, read, wait_until, write
-from older_release import FAR_AHEAD, RELEASES, shown
+from older_release import ARCHIVES, FAR_AHEAD, shown
 from sample_tree import LARGE, described, plant
 
 
@@ -79,12 +79,14 @@ class Exporting(ExportTest):
             self.assertEqual(found, b"301 2,301 2,")
 
     def test_older_releases(self):
-        files = glob.glob(RELEASES + "/*.tar.xz")
-        self.assertNotEqual(files, [])
-        for file in files:
+        self.assertNotEqual(ARCHIVES, [])
+        for file in ARCHIVES:
             with self.subTest(file):
                 folder = self.new_folder()
                 must("tar", "-C", folder, "-xf", file)
+                if "listed" in os.path.basename(file):  # each host has only its share of the names
+                    self.export(folder + "/host3/data", ATTENTION, "the export is incomplete")
+                    continue
                 expected = json.loads(read(folder + "/shown.json"))
                 os.utime(folder, (FAR_AHEAD, FAR_AHEAD))  # as far as this file system counts
                 expected["far-ahead"][5] = os.stat(folder).st_mtime_ns

@@ -1,7 +1,4 @@
-"""A host boots from an old image with the time of that image, and writes before it reaches any other host.
-
-KINFS_RELEASED names the folder with the programs of an older release, which hold a cluster at format level 2.
-"""
+"""A host boots from an old image with the time of that image, and writes before it reaches any other host."""
 import os
 import signal
 import unittest
@@ -31,24 +28,17 @@ class Machine(SoakHost):
 
 
 class OldImage(unittest.TestCase):
-    def two_hosts(self, level=3):
+    def two_hosts(self):
         hosts = self.enterContext(Hosts(2, kind=Machine))
         server, desktop = hosts.all
-        if level < 3:
-            desktop.programs = os.environ["KINFS_RELEASED"]
         desktop.must("kinfs", "init", "--mount", SHARED)
         server.must("kinfs", "join", desktop.must("kinfs", "invite").strip(), "--mount", SHARED)
         for host in hosts.all:
             host.reboot(r"sed -i '/^\[cluster\]/a reclaim_after_s = 10' /etc/kinfs/kinfs.toml")
-        wait_until(lambda: server.status()["format"]["level"] >= level, 60, "the format level has risen")
         wait_until(lambda: server.is_settled(hosts.all), 60, "the join has ended")
-        if level >= 3:
-            self.end_history(hosts)
-        return hosts, server, desktop
-
-    def end_history(self, hosts):
         for host in hosts.all:
             host.must("kinfs", "history", "--days", "0")
+        return hosts, server, desktop
 
     def sync(self, hosts):
         for host in hosts.all:
@@ -57,14 +47,12 @@ class OldImage(unittest.TestCase):
     def expect(self, host, files):
         wait_until(lambda: host.files() == files, 5, lambda: f"{host.name} has all: {sorted(host.files())}")
 
-    def write_on_an_old_image(self, level):
-        """Returns the two hosts, once they are in sync again, and the files that the first has written."""
-        hosts, server, desktop = self.two_hosts(level)
+    def test_new_files_stay(self):
+        hosts, server, desktop = self.two_hosts()
         large = os.urandom(8 << 20)
         write(server.path(f"{SHARED}/large"), large)
         write(server.path(f"{SHARED}/removed"), b"old")
         server.reboot("cp -a /var/lib/kinfs /srv/image")
-        self.end_history(hosts)
         desktop.must("rm", f"{SHARED}/removed", f"{SHARED}/large")
         for host in hosts.all:
             host.clock.set(40 * DAY_S)
@@ -81,23 +69,9 @@ class OldImage(unittest.TestCase):
         server.reboot("true")
         hosts.heal(server)
         self.sync(hosts)
-        return server, desktop, new
-
-    def test_new_files_stay(self):
-        server, desktop, new = self.write_on_an_old_image(level=3)
         self.expect(server, new)
         server.kill("kinfsd")
         self.expect(desktop, new)
-
-    @unittest.skipUnless("KINFS_RELEASED" in os.environ, "needs the programs of a release at format level 2")
-    def test_the_history_has_the_files_at_level_2(self):
-        server, desktop, new = self.write_on_an_old_image(level=2)
-        server.clock.set(40 * DAY_S)
-        server.reboot("true")
-        server.must("kinfs", "restore", SHARED)
-        server.must("kinfs", "sync")
-        # The host cannot tell its new files from those that were really removed.
-        self.expect(desktop, new | {"removed": b"old"})
 
     def test_removed_files_of_a_start_without_a_network_stay_away(self):
         hosts, server, desktop = self.two_hosts()

@@ -1,44 +1,45 @@
-"""Tests that what an older release stored opens whole, and that hosts of two releases work together.
+"""Tests that what an older release stored opens whole, also if the first start is killed.
 
     older_release.py                     opens the clusters in tests/e2e/releases/
-    older_release.py --make FILE         makes such a file with the programs in KINFS_BIN; hosts roam if FILE says so
-    older_release.py --with FOLDER       hosts with the programs in KINFS_BIN work together with those in FOLDER
+    older_release.py --make FILE         makes such a file with the programs in KINFS_BIN
 
-A file in releases/ is the state of three hosts, with a list of what a mount showed. From 6ec666d on, it also has all
-that fill_features() makes, and the text of its token. From c13029d on, it has what fill_level_3() makes, and where
-hosts roam, host 3 carries the journal of host 2.
+A file in releases/ is the state of three hosts, with a list of what a mount showed. Its name may say that all hosts but
+the first roam, or that the configuration lists five hosts. From 6ec666d on, it also has all that fill_features() makes,
+and the text of its token. From c13029d on, it has what fill_snapshots() makes, and where hosts roam, host 3 carries the
+journal of host 2. From 93ed2b85 on, it has what fill_own_things() makes.
 """
 import contextlib
+import fcntl
 import glob
 import hashlib
 import json
 import os
 import shutil
-import signal
 import stat
 import sys
 import tarfile
 import tempfile
-import threading
 import unittest
-from concurrent.futures import ThreadPoolExecutor
 
 import http_lab
 import lab as e2e
-from lab import SLACK, Lab, LabTest, must, read, wait_until, write
+from lab import SLACK, Lab, must, read, wait_until, write
 from sample_tree import ACL
-from teams import check_team
 
 RELEASES = os.path.join(os.path.dirname(os.path.abspath(__file__)), "releases")
 FAR_AHEAD = 10_413_792_000  # 2300-01-01, which releases up to 747a78c showed as a year before 1901
 FILM, CARRIED = bytes(range(241)) * 2500, bytes(range(239)) * 2000
-OTHER = sys.argv[sys.argv.index("--with") + 1] if "--with" in sys.argv else ""
+ARCHIVES = sorted(glob.glob(RELEASES + "/*.tar.xz"))
+OWN = "own things"  # a folder that each host shows differently
 
 
 def shown(root):
     """Describes all that a mount shows. Times of directories are left out: later releases count fewer changes."""
     out = {}
     for folder, folders, files in os.walk(root):
+        if folder == os.path.join(root, OWN):
+            folders.clear()
+            continue
         for name in folders + files:
             path = os.path.join(folder, name)
             st = os.lstat(path)
@@ -71,9 +72,13 @@ def fill(lab):
     os.rename(lab.at(1, "old-name"), lab.at(1, "folder", "new-name"))
     write(lab.at(1, "report.txt"), "before\n")
     lab.agree(os.listdir(lab.at(1)))
-    lab.cut(3)
+    for host in reversed(lab.each()):
+        lab.cut(host)
+        with contextlib.suppress(OSError):  # a listed host that is cut off opens only the rows that it owns
+            write(lab.at(host, "report.txt"), f"by host {host}\n")
+            break
+        lab.heal()
     write(lab.at(1, "report.txt"), "by host 1\n")
-    write(lab.at(3, "report.txt"), "by host 3\n")
     lab.heal()
     wait_until(lambda: len(lab.names(1)) == 9 and lab.names(1) == lab.names(3), 20, "one sibling")
 
@@ -97,7 +102,7 @@ def segment_bytes(lab):
 
 
 def fill_features(lab):
-    """Uses each feature of format level 2 that stores something of its own. Returns a token."""
+    """Uses the history, links, attributes, patches, local folders, volumes and keys. Returns a token."""
     for host in lab.each():
         lab.kinfs(host, "history", "--days", "3650").check_returncode()
     for text in ("first", "second"):
@@ -124,12 +129,12 @@ def fill_features(lab):
     return http_lab.new_token(lab, "shop", "--volume", "kv")
 
 
-def fill_level_3(lab):
+def fill_snapshots(lab):
     """Makes two files that share their blocks, a snapshot that differs from its folder, and patterns."""
     write(lab.at(1, "film"), FILM)
     before = segment_bytes(lab)
     write(lab.at(1, "film-copy"), FILM)
-    assert segment_bytes(lab) - before < 50_000, "the copy does not share the blocks"
+    assert lab.hosts > 3 or segment_bytes(lab) - before < 50_000, "the copy does not share the blocks"
     os.mkdir(lab.at(1, "album"))
     write(lab.at(1, "album", "index"), "then")
     write(lab.at(1, "album", "picture"), b"picture" * 10_000)
@@ -141,33 +146,56 @@ def fill_level_3(lab):
     lab.kinfs(1, "local", "--from", lab.at(1, "project", ".gitignore")).check_returncode()
 
 
-def has_latest_level(lab):
-    return levels(lab) == {lab.status(1)["format"]["latest"]}
+def fill_own_things(lab):
+    """Makes files and a folder of single hosts, a folder that was opened late, an eviction and a backup's record."""
+    os.mkdir(lab.at(1, OWN))
+    write(lab.at(1, OWN, ".env"), "first")
+    write(lab.at(1, OWN, ".stignore"), "cache*\n")
+    lab.kinfs(1, "per-host", "--name", ".env", lab.at(1, OWN)).check_returncode()
+    segment_bytes(lab)
+    lab.kinfs(2, "local", "--from", lab.at(2, OWN, ".stignore")).check_returncode()
+    os.mkdir(lab.at(2, OWN, "cache"))
+    for host, name in ((1, ".env"), (2, ".env"), (2, "cache/file")):
+        write(lab.at(host, OWN, name), f"of host {host}")
+        must("sync", lab.at(host, OWN, name))
+    open_late(lab.at(1, "opened"))
+    segment_bytes(lab)
+    if "--roaming" in lab.options:
+        lab.kinfs(2, "evict", lab.at(2, "large.bin")).check_returncode()
+    with tempfile.TemporaryDirectory(dir="/dev/shm") as home:  # not on the disk of the data
+        write(home + "/password", "secret")
+        os.chmod(home + "/password", 0o600)
+        must(e2e.program("kinfs"), "--socket", lab.state("host1", "kinfsd.sock"), "backup", home + "/vault",
+             "--password-file", home + "/password", env={"HOME": home, "PATH": os.environ["PATH"]})
 
 
-def levels(lab, hosts=(1, 2, 3)):
-    return {lab.status(host)["format"]["level"] for host in hosts}
-
-
-def restart(lab, host, programs):
-    lab.lab("kill", host)
-    must(os.path.join(programs, "kinfs"), "lab", "start", lab.root, str(host))
+def open_late(folder):
+    os.mkdir(folder, 0o700)
+    for name in ("secret", "public"):
+        write(os.path.join(folder, name), name)
+    os.unlink(os.path.join(folder, "secret"))
+    os.chmod(folder, 0o755)
 
 
 def lab_for(file):
-    return Lab(options=["--http", str(http_lab.PORT), *(["--roaming"] if "roaming" in os.path.basename(file) else [])])
+    name = os.path.basename(file)
+    return Lab(5 if "listed" in name else 3, ["--http", str(http_lab.PORT), *["--roaming"] * ("roaming" in name)])
 
 
 def make(file):
     """Stores the state of a lab after its hosts have ended, and what a mount showed before. The last changes of a
     roaming host are in its journal alone."""
     with lab_for(file) as lab:
+        if lab.hosts > 3:
+            lab.use_fixed_list()
         fill(lab)
         token = fill_features(lab)
-        fill_level_3(lab)
+        fill_snapshots(lab)
+        fill_own_things(lab)
         for host in lab.each():  # a start moves the log into tables
             lab.kinfs(host, "sync").check_returncode()
-            restart(lab, host, e2e.BIN)
+            lab.lab("kill", host)
+            lab.lab("start", host)
         os.makedirs(lab.at(1, "folder", "deep", "wanderer"))
         write(lab.at(1, "folder", "deep", "wanderer", "inside"), "its folder was moved\n")
         os.rename(lab.at(1, "folder", "deep", "wanderer"), lab.at(1, "folder", "arrived"))
@@ -180,6 +208,7 @@ def make(file):
             lab.cut(3)
             write(lab.at(3, "folder", "offline.bin"), bytes(range(255)) * 2000)
             os.rename(lab.at(3, "folder", "arrived"), lab.at(3, "moved-offline"))
+            open_late(lab.at(3, "opened-offline"))
         listed = shown(lab.at(3))
         write(lab.at(1, "own", "cache"), b"local" * 10_000)
         must("sync", lab.at(1, "own", "cache"))
@@ -198,30 +227,52 @@ def make(file):
                 archive.add(folder, ".")
 
 
-class OlderData(unittest.TestCase):
-    def open(self, file, lab):
-        """Makes the hosts of a lab those of the file. Returns what a mount showed then, and the token, if any."""
-        with tempfile.TemporaryDirectory() as folder:
-            with tarfile.open(file) as archive:
-                archive.extractall(folder)
-            theirs = json.loads(read(os.path.join(folder, "lab.json")))
-            for host in lab.each():
+def unpack(file, lab):
+    """Makes the hosts of a lab those of the file, and leaves them down. Returns what a mount showed then, and the
+    token, if any."""
+    with tempfile.TemporaryDirectory() as folder:
+        with tarfile.open(file) as archive:
+            archive.extractall(folder)
+        theirs = json.loads(read(os.path.join(folder, "lab.json")))
+        for host in lab.each():
+            lab.lab("kill", host)
+            must("rm", "-rf", lab.state(f"host{host}", "key"), lab.state(f"host{host}", "data"))
+        ours = json.loads(read(lab.state("lab.json")))
+        ours["cluster_id"], ours["lists_hosts"] = theirs["cluster_id"], theirs.get("lists_hosts", True)
+        for mine, old in zip(ours["hosts"], theirs["hosts"]):
+            mine["public_key"], mine["port"] = old["public_key"], old["port"]
+        write(lab.state("lab.json"), json.dumps(ours))
+        for host in lab.each():
+            e2e.kinfs("lab", "start", lab.root, str(host))  # writes the configuration, and fails for want of a key
+            must("cp", "-a", "key", "data", lab.state(f"host{host}"), cwd=f"{folder}/host{host}")
+        expected = json.loads(read(os.path.join(folder, "shown.json")))
+        expected["far-ahead"][5] = FAR_AHEAD * 1_000_000_000
+        token = os.path.join(folder, "token")
+        return expected, os.path.exists(token) and read(token).decode()
+
+
+class Opening(unittest.TestCase):
+    maxDiff = None
+
+    def start(self, lab, expected):
+        """Starts all hosts, and checks what they show."""
+        if "carried.bin" in expected:
+            self.check_carried_journal(lab)
+        for host in lab.each() if lab.hosts > 3 else ():
+            e2e.kinfs("lab", "start", lab.root, str(host))  # a mount fails until the owners of the top folder run
+        for host in lab.each():
+            if lab.hosts > 3:
                 lab.lab("kill", host)
-                for part in ("key", "data"):
-                    must("rm", "-rf", lab.state(f"host{host}", part))
-                    must("cp", "-a", os.path.join(folder, f"host{host}", part), lab.state(f"host{host}"))
-            ours = json.loads(read(lab.state("lab.json")))
-            ours["cluster_id"] = theirs["cluster_id"]
-            for mine, old in zip(ours["hosts"], theirs["hosts"]):
-                mine["public_key"], mine["port"] = old["public_key"], old["port"]
-            write(lab.state("lab.json"), json.dumps(ours))
-            expected = json.loads(read(os.path.join(folder, "shown.json")))
-            if "carried.bin" in expected:
-                self.check_carried_journal(lab)
-            for host in lab.each():
-                lab.lab("start", host)
-            token = os.path.join(folder, "token")
-            return expected, os.path.exists(token) and read(token).decode()
+            lab.lab("start", host)
+        if "own" in expected:
+            self.check_local_folder(lab)
+        for host in lab.each():
+            if "--roaming" in lab.options:  # the journal has to arrive first
+                wait_until(lambda: shown(lab.at(host)) == expected, 30, f"host {host} shows everything")
+            self.assertEqual(shown(lab.at(host)), expected, f"on host {host}")
+            self.assertEqual(lab.status(host).get("forks", []), [])
+        formats = glob.glob(lab.state("host*/data/**/FORMAT"), recursive=True)
+        self.assertEqual(set(map(read, formats)), {b"kinfs data 6\n"}, "no older daemon opens the data any more")
 
     def check_carried_journal(self, lab):
         """Host 3 hands over what host 2 has written, while that host stays down."""
@@ -232,14 +283,15 @@ class OlderData(unittest.TestCase):
         lab.lab("kill", 3)
         self.assertEqual(read(lab.at(1, "carried.bin")), CARRIED)
 
-    def check_level_3(self, lab):
+    def check_snapshots(self, lab):
         then = {"index": b"then", "picture": b"picture" * 10_000}
         lab.hold(then, ".kinfs/at/kept/album")
         lab.kinfs(2, "restore", lab.at(2, "album"), "--exact", "--at", "kept").check_returncode()
         lab.hold(then, "album")
         before = segment_bytes(lab)
         write(lab.at(1, "film-again"), FILM)
-        self.assertLess(segment_bytes(lab) - before, 50_000, "a new copy shares the stored blocks")
+        if lab.hosts == 3:  # else the copy may have other owners
+            self.assertLess(segment_bytes(lab) - before, 50_000, "a new copy shares the stored blocks")
         os.unlink(lab.at(1, "film"))
         lab.kinfs(1, "forget", lab.at(1, "film")).check_returncode()
         lab.hold({"film-copy": FILM, "film-again": FILM}, only=False)
@@ -273,25 +325,31 @@ class OlderData(unittest.TestCase):
             os.pwrite(file.fileno(), b"again", 0)
         lab.hold({"removed.bin": b"large" * 10_000, "linked": "one file", "patched": patched}, only=False)
 
-    def test_data_opens_whole(self):
-        files = sorted(glob.glob(RELEASES + "/*.tar.xz"))
-        self.assertNotEqual(files, [])
-        for file in files:
+    def check_own_things(self, lab):
+        self.assertEqual([read(lab.at(host, OWN, ".env")) for host in (1, 2, 3)],
+                         [b"of host 1", b"of host 2", b"first"])
+        self.assertEqual(read(lab.at(2, OWN, "cache", "file")), b"of host 2")
+        for host in (2, 1):
+            os.mkdir(lab.at(host, OWN, f"cache{host}"))
+        lab.kinfs(2, "sync").check_returncode()
+        lab.agree([".env", ".stignore", "cache1"], OWN, hosts=(1, 3))
+        self.assertEqual([(one["host"], bool(one["last_good"])) for one in lab.status(3)["backups"]], [("host1", True)])
+        if "--roaming" in lab.options:
+            self.assertIn(b"large.bin", lab.kinfs(2, "evict", "--list").stdout)
+
+    def check_all(self, meanwhile=lambda lab: None):
+        self.assertNotEqual(ARCHIVES, [])
+        for file in ARCHIVES:
             with self.subTest(os.path.basename(file)), lab_for(file) as lab:
-                expected, token = self.open(file, lab)
-                if token:
-                    self.check_local_folder(lab)
-                expected["far-ahead"][5] = FAR_AHEAD * 1_000_000_000
-                for host in lab.each():
-                    if "--roaming" in lab.options:  # the journal has to arrive first
-                        wait_until(lambda: shown(lab.at(host)) == expected, 30, f"host {host} shows everything")
-                    self.assertEqual(shown(lab.at(host)), expected, f"on host {host}")
-                wait_until(lambda: has_latest_level(lab), 60, "the format level has risen")
-                self.assertEqual(shown(lab.at(2)), expected)
+                expected, token = unpack(file, lab)
+                meanwhile(lab)
+                self.start(lab, expected)
                 if token:
                     self.check_features(lab, token)
                 if "film" in expected:
-                    self.check_level_3(lab)
+                    self.check_snapshots(lab)
+                if OWN in expected:
+                    self.check_own_things(lab)
                 sibling = next(name for name in expected if ".+" in name)
                 os.rename(lab.at(1, sibling), lab.at(1, "report.txt"))
                 write(lab.at(2, "folder", "deep", "new"), "new\n")
@@ -303,353 +361,47 @@ class OlderData(unittest.TestCase):
                 wait_until(lambda: all(lab.status(h)["safe"] for h in lab.each()), 30 * SLACK, "all is well")
 
 
-@unittest.skipUnless("--with" in sys.argv, "needs the programs of another release: --with FOLDER")
-class TwoReleases(LabTest):
-    programs = OTHER
-
-    def test_hosts_of_two_releases(self):
-        """Replaces the programs host by host, as an upgrade does, and back. One host is always old."""
-        for number, (host, programs) in enumerate([(2, e2e.BIN), (3, e2e.BIN), (2, OTHER), (1, e2e.BIN), (3, OTHER)]):
-            restart(self.lab, host, programs)
-            wait_until(lambda: all(self.lab.status(h)["safe"] for h in self.lab.each()), 60, "all is well")
-            self.work(f"round{number}")
-
-    def work(self, folder):
-        """Each host makes, edits, moves and removes what another one made. All hosts must show the same."""
-        os.mkdir(self.path(1, folder))
-        wait_until(lambda: all(os.path.isdir(self.path(h, folder)) for h in self.lab.each()), 5, "the folder")
-        contents = {}
-        for host in self.lab.each():
-            for size in (10, 20_000, 600_000):
-                name = f"{host}-{size}"
-                contents[name] = name.encode() * (size // len(name))
-                write(self.path(host, folder, name), contents[name])
-        for host in self.lab.each():  # older daemons lack requests that this command makes
-            done = self.lab.kinfs(host, "sync")
-            self.assertEqual(done.returncode, 0, done.stderr)
-        place = os.path.join(self.folder, folder)
-        self.lab.hold(contents, place)
-        for host in self.lab.each():
-            other = host % 3 + 1
-            os.rename(self.path(host, folder, f"{other}-10"), self.path(host, folder, f"{other}-moved"))
-            contents[f"{other}-moved"] = contents.pop(f"{other}-10")
-            with open(self.path(host, folder, f"{other}-20000"), "ab") as file:
-                file.write(b"more")
-            contents[f"{other}-20000"] += b"more"
-            os.unlink(self.path(host, folder, f"{other}-600000"))
-            del contents[f"{other}-600000"]
-        self.lab.hold(contents, place)
-        write(self.path(1, folder, "both"), "before")
-        self.lab.hold({"both": "before"}, place, only=False)
-        self.lab.cut(3)
-        for host in (1, 3):
-            write(self.path(host, folder, "both"), f"by {host}")
-        self.lab.heal()
-        names = sorted([*contents, "both"])
-        wait_until(lambda: all(len(self.lab.names(h, place)) == len(names) + 1 and
-                               self.lab.names(h, place) == self.lab.names(1, place) for h in self.lab.each()), 20,
-                   "the same siblings everywhere")
-        self.fork(folder, set(names))
-        must("rm", "-r", self.path(2, folder))
-
-    def fork(self, folder, others):
-        """Two hosts edit one sibling apart, and the later edit is removed. That leaves a marker for names, which
-        747a78c does not know: the earlier edit may have another name there, but each host must show it."""
-        place = os.path.join(self.folder, folder)
-
-        def texts(host):
-            return sorted(read(self.path(host, folder, name)) for name in set(self.lab.names(host, place)) - others)
-
-        def hold(*wanted):
-            wait_until(lambda: all(texts(h) == sorted(wanted) for h in self.lab.each()), 20,
-                       lambda: f"{wanted} on all hosts: {[texts(h) for h in self.lab.each()]}")
-        (sibling,) = set(self.lab.names(1, place)) - others
-        self.lab.cut(3)
-        write(self.path(1, folder, sibling), "earlier")
-        write(self.path(3, folder, sibling), "later")
-        self.lab.heal()
-        hold(b"earlier", b"later")
-        os.unlink(self.path(3, folder, sibling))
-        hold(b"earlier")
-        (left,) = set(self.lab.names(1, place)) - others
-        write(self.path(1, folder, left), "edited")
-        hold(b"edited")
+class OlderData(Opening):
+    def test_data_opens_whole(self):
+        self.check_all()
 
 
-@unittest.skipUnless("--with" in sys.argv, "needs the programs of another release: --with FOLDER")
-class FoldersOfTwoReleases(LabTest):
-    programs = OTHER
-
-    def test_ordinary_folders_merge_and_a_private_one_stays_apart(self):
-        for host in (1, 2):
-            restart(self.lab, host, e2e.BIN)
-        wait_until(lambda: all(self.lab.status(h)["safe"] for h in self.lab.each()), 60, "all is well")
-        self.lab.cut(3)
-        for host, mode in ((1, 0o700), (3, 0o755)):
-            os.mkdir(self.path(host, "both"), 0o755)
-            os.mkdir(self.path(host, "both", "d"), mode)
-            write(self.path(host, "both", "d", f"{mode:o}"), "text")
-        self.lab.heal()
-        self.lab.agree(["both"], self.folder, 20)
-        sibling = self.lab.siblings("d", os.path.join(self.folder, "both"), 20)
-        for folder in (self.path(host, "both", name) for host in self.lab.each() for name in ("d", sibling)):
-            wait_until(lambda: os.listdir(folder) == [f"{stat.S_IMODE(os.stat(folder).st_mode):o}"], 20, folder)
+def kill_start(lab, call, files, number):
+    """Starts each daemon alone, and kills it at that system call on one of these files of its data directory.
+    Returns whether each has come that far."""
+    def is_free(lock):
+        with open(lock, "rb") as file:
+            return fcntl.flock(file, fcntl.LOCK_EX | fcntl.LOCK_NB) is None
+    have_come = []
+    for host in lab.each():
+        data = lab.state(f"host{host}", "data")
+        done = e2e.run("timeout", "--signal=KILL", str(5 * SLACK), "strace", f"--trace={call}",
+                       f"--inject={call}:signal=KILL:when={number}", *(f"--trace-path={data}/{name}" for name in files),
+                       e2e.program("kinfsd"), "--config", lab.state(f"host{host}", "kinfsd.toml"))
+        have_come.append(b"killed by SIGKILL" in done.stderr)
+        wait_until(lambda: is_free(data + "/LOCK"), 10, "the daemon has ended")
+    return all(have_come)
 
 
-@unittest.skipUnless("--with" in sys.argv, "needs the programs of another release: --with FOLDER")
-class Commands(LabTest):
-    programs = OTHER
+class KilledStart(Opening):
+    """All hosts are killed at the same point, so that none can make up for a loss of another one."""
+    LOGS = [f"db/{number:06}.log" for number in range(200)]
 
-    def test_commands_and_mounts_of_two_releases(self):
-        new, old = e2e.program("kinfs"), os.path.join(OTHER, "kinfs")
-        if e2e.run(old, "history", self.path(1)).returncode != 0:
-            self.skipTest("that release has no history")
-        wait_until(lambda: e2e.run(new, "local", "--name", "cache", self.path(1)).returncode == 0, 90, "a rule")
-        os.mkdir(self.path(1, "cache"))
-        write(self.path(1, "f"), "secret")
-        os.unlink(self.path(1, "f"))
-        self.assertIn(b"Forgot 1 ", must(new, "forget", self.path(1, "f")))
-        must(new, "history", self.path(1), "--days", "17")
-        for programs in (OTHER, e2e.BIN):
-            restart(self.lab, 1, programs)
-            for command in (old, new):
-                self.assertEqual(json.loads(must(command, "history", "--json", self.path(1)))["days"], 17)
-                listed = must(command, "local", "--list", "--json", self.path(1)).splitlines()
-                self.assertEqual([json.loads(line)["kind"] for line in listed], ["rule", "folder"])
+    def test_a_few_times(self):
+        def kill(lab):
+            self.assertTrue(kill_start(lab, "fsync", ["FORMAT"], 1))
+            self.assertEqual(read(lab.state("host1", "data", "FORMAT")), b"kinfs data 6\n")
+            self.assertTrue(kill_start(lab, "fsync", ["db"], 1))  # the database has moved its old log into tables
+            self.assertTrue(kill_start(lab, "write", self.LOGS, 2))
+        self.check_all(kill)
 
-    def test_new_commands_wait_for_the_format_level(self):
-        if self.lab.status(2)["format"]["latest"] >= 3:
-            self.skipTest("that release has the format level of these commands")
-        restart(self.lab, 1, e2e.BIN)
-        wait_until(lambda: self.lab.kinfs(1, "volume", "create", "photos", "--files").returncode == 0, 90, "a volume")
-        self.assertIn(b"all hosts are upgraded", self.lab.kinfs(1, "volume", "remove", "photos").stderr)
-        with photos(self.lab, 1) as place:
-            write(place + "/tags", "of the cluster")
-        write(place + "/tags", "of this host")
-        self.addCleanup(self.lab.kinfs, 1, "umount", place)
-        self.assertIn(b"need all hosts upgraded", self.lab.kinfs(1, "mount", "--import", "photos", place).stderr)
-        self.assertEqual(read(place + "/tags"), b"of this host")
-
-
-@unittest.skipUnless("--with" in sys.argv, "needs the programs of another release: --with FOLDER")
-class Backups(LabTest):
-    programs = OTHER
-
-    def test_a_backup_is_made_and_not_recorded_during_an_upgrade(self):
-        restart(self.lab, 1, e2e.BIN)
-        write(self.path(1, "letter"), "dear")
-        home = self.enterContext(tempfile.TemporaryDirectory(dir="/dev/shm"))  # not on the disk of the data
-
-        def backup(*options):
-            return e2e.run(e2e.program("kinfs"), "--socket", self.lab.state("host1", "kinfsd.sock"), "backup",
-                           home + "/vault", *options, env={"HOME": home, "PATH": os.environ["PATH"]})
-        self.assertIn(b"a daily backup needs all hosts upgraded", backup("--daily").stderr)
-        self.assertFalse(os.path.exists(home + "/vault"))
-        done = backup()
-        self.assertEqual(done.returncode, 0, done.stderr)
-        self.assertIn(b"The backup has 1 file ", done.stdout)
-        self.assertIn(b"shows backups only when all hosts are upgraded", done.stderr)
-
-
-@unittest.skipUnless("--with" in sys.argv, "needs the programs of another release: --with FOLDER")
-class PatternsOfLevel3(LabTest):
-    programs = OTHER
-
-    def test_no_new_one_covers_shared_folders_and_an_old_one_is_named(self):
-        lab, ignore_file = self.lab, self.path(1, ".stignore")
-        if lab.status(2)["format"]["latest"] != 3:
-            self.skipTest("only at format level 3 do all patterns hold for all hosts")
-        wait_until(lambda: has_latest_level(lab), 90, "the format level has risen")
-        os.mkdir(self.path(1, "photos"))
-        write(ignore_file, "*\n")
-        self.assertIn(b"No pattern was set", lab.kinfs(1, "local", "--from", ignore_file).stderr)
-        e2e.run(os.path.join(OTHER, "kinfs"), "local", "--from", ignore_file)
-        restart(lab, 1, e2e.BIN)
-        wait_until(lambda: f"--undo --name '*' {self.path(1)}`" in str(lab.kinfs(1, "status").stdout, "utf-8"), 10,
-                   "the way back")
-        lab.kinfs(1, "local", "--undo", "--name", "*", self.path(1)).check_returncode()
-        wait_until(lambda: lab.status(1)["safe"], 60, "all is well")
-
-        lab.kinfs(1, "volume", "create", "photos", "--files").check_returncode()
-        with photos(lab, 1) as place:
-            os.mkdir(place + "/films")
-        self.addCleanup(lab.kinfs, 1, "umount", place)
-        os.chmod(place, 0o755)
-        for line, words in (("*", "matches every name."), ("(?i)Films", f"the cluster's {place}/films,"),
-                            ("/films/*", "matches every name in"), ("cache", "if any host makes")):
-            write(place + "/.stignore", line)
-            done = lab.kinfs(1, "mount", "--import", "--yes", "photos", place)
-            self.assertIn(words.encode(), done.stdout + done.stderr)
-            self.assertEqual(done.returncode == 0, line == "cache", done.stderr)
-
-
-@unittest.skipUnless("--with" in sys.argv, "needs the programs of another release: --with FOLDER")
-class DeliberatePatterns(LabTest):
-    programs = OTHER
-
-    def test_an_old_one_needs_attention_only_beside_an_ignore_file_until_it_is_set_again(self):
-        lab, command = self.lab, ("local", "--name", "*", self.path(1))
-
-        def is_named(*problems):
-            def state():
-                status = lab.status(1)
-                return len(status["patterns"]), [one["kind"] for one in status["problems"]]
-            wait_until(lambda: state() == (1, list(problems)), 30, state)
-        if lab.status(1)["format"]["latest"] != 3:
-            self.skipTest("only at format level 3 do all patterns hold for all hosts")
-        wait_until(lambda: has_latest_level(lab), 90, "the format level has risen")
-        os.mkdir(self.path(1, "photos"))
-        lab.kinfs(1, *command).check_returncode()
-        for host in lab.each():
-            restart(lab, host, e2e.BIN)
-        for name in (".gitignore", ".stignore"):
-            is_named()
-            write(self.path(1, name), "*")
-            is_named("local_pattern")
-            os.remove(self.path(1, name))
-        write(self.path(1, ".stignore"), "*")
-        wait_until(lambda: has_latest_level(lab), 90, "the format level has risen again")
-        is_named("local_pattern")
-        os.chmod(lab.directory, 0o755)
-        stranger = ("setpriv", "--reuid=5001", shutil.copy(shutil.which(e2e.program("kinfs")), lab.directory), *command)
-        wait_until(lambda: b"only the owner" in e2e.run(*stranger).stderr, 10, "a stranger is refused")
-        wait_until(lambda: lab.kinfs(1, *command).returncode == 0 and lab.status(1)["safe"], 30, "all is well")
-        is_named()
-        e2e.run(*stranger).check_returncode()
-
-
-@unittest.skipUnless("--with" in sys.argv, "needs the programs of another release: --with FOLDER")
-class Upgrade(LabTest):
-    programs = OTHER
-    options = ("--roaming",)
-
-    def keep_writing(self, host):
-        """Writes until self.end, but not while the host's lock is held for a new mount."""
-        number = 0
-        while not self.end.wait(0.1):
-            number += 1
-            name = f"{host}-{number % 100}"
-            data = f"{number},".encode() * (20_000 if number % 7 == 0 else 1)
-            with self.locks[host]:
-                write(self.path(host, name), data)
-                write(self.path(host, f"log{host}"), f"{number}\n", "a")
-            self.files[name] = data
-            self.files[f"log{host}"] = self.files.get(f"log{host}", "") + f"{number}\n"
-
-    def upgrade_daemon(self, host):
-        """The old mount goes on."""
-        def daemons():
-            found = e2e.processes_of(self.lab.root)
-            return [pid for pid, line in found if "kinfsd " in line and f"/host{host}" in line]
-        os.kill(daemons()[0], signal.SIGTERM)
-        wait_until(lambda: not daemons(), 30, "the daemon has ended")
-        self.lab.lab("start", host)
-
-    def upgrade_all(self):
-        """Returns whether this release has raised the format level."""
-        old_level = self.lab.status(1).get("format", {}).get("level", 0)
-        for host in (1, 2):
-            self.upgrade_daemon(host)
-            with self.locks[host]:
-                restart(self.lab, host, e2e.BIN)
-        rises = self.lab.status(1)["format"]["latest"] > old_level
-        if rises:
-            self.upgrade_daemon_that_holds_the_level_back(old_level)
-        else:
-            self.lab.heal()
-            self.upgrade_daemon(3)
-            self.lab.hold({"final": "edited away"}, self.folder, 30, only=False)
-        restart(self.lab, 3, e2e.BIN)
-        wait_until(lambda: has_latest_level(self.lab), 90, "all hosts have the latest level")
-        self.end.wait(3)
-        return rises
-
-    def upgrade_daemon_that_holds_the_level_back(self, old_level):
-        def is_behind(reason):
-            def behind():
-                return [(b["host"], reason in b["reason"]) for b in self.lab.status(1)["format"]["behind"]]
-            wait_until(lambda: behind() == [("host3", True)], 90, lambda: self.lab.status(1)["format"])
-        reason = "runs an older release" if old_level else "has not been heard"  # at level 0, hosts named no levels
-        is_behind(reason)
-        self.assertIn(f"host3 {reason}".encode(), self.lab.kinfs(1, "status").stdout)
-        self.lab.heal()
-        is_behind("older release: upgrade it")
-        self.upgrade_daemon(3)
-        is_behind("has a mount of an older release")
-        self.end.wait(45)  # an idle mount holds the level back too
-        self.assertEqual(levels(self.lab), {old_level})
-
-    def test_host_by_host_with_a_laptop_that_returns_last(self):
-        write(self.path(1, "thesis"), "draft")
-        self.lab.hold({"thesis": "draft"}, self.folder)
-        self.lab.cut(3)
-        self.files = {f"away{n}": os.urandom(1000 * n) for n in range(100)}
-        for name, data in {**self.files, "thesis": "edited away"}.items():
-            write(self.path(3, name), data)
-        os.rename(self.path(1, "thesis"), self.path(1, "final"))
-        self.files["final"] = "edited away"
-        self.end, self.locks = threading.Event(), {1: threading.Lock(), 2: threading.Lock()}
-        with ThreadPoolExecutor() as pool:
-            writers = [pool.submit(self.keep_writing, host) for host in self.locks]
-            try:
-                has_risen = self.upgrade_all()
-            finally:
-                self.end.set()
-            for writer in writers:
-                writer.result()
-        self.lab.hold(self.files, self.folder, 30)
-        if has_risen:
-            self.check_that_the_old_programs_refuse()
-        else:  # so a host can go back
-            restart(self.lab, 3, OTHER)
-        self.lab.hold(self.files, self.folder, 30)
-
-    def check_that_the_old_programs_refuse(self):
-        old = os.path.join(OTHER, "kinfs")
-        done = e2e.run(old, "get", "key", env={**os.environ, "KINFS_SOCKET": self.lab.state("host1", "kinfsd.sock")})
-        self.assertIn(b"upgrade kinfs on this host", done.stderr)
-        self.lab.lab("kill", 3)
-        done = e2e.run(old, "lab", "start", self.lab.root, "3")
-        self.assertNotEqual(done.returncode, 0)
-        # It refuses the format of the data if a block has come since the level rose, and else the level.
-        self.assertRegex(done.stderr, rb"(this version of kinfs does not know|reads only level \d): upgrade"
-                                      rb"|written in format 5, this kinfsd knows format 4. Nothing was changed")
-        self.lab.lab("start", 3)
-
-
-@unittest.skipUnless("--with" in sys.argv, "needs the programs of another release: --with FOLDER")
-class TenHosts(LabTest):
-    programs = OTHER
-    hosts = 10
-    keep_writing = Upgrade.keep_writing
-
-    def test_host_by_host_while_programs_write(self):
-        def is_done():
-            return all(status["safe"] and status["cluster"]["has_all_names"]
-                       for status in map(self.lab.status, self.lab.each()))
-        self.files, self.end = {}, threading.Event()
-        self.locks = {host: threading.Lock() for host in self.lab.each()}
-        for number in range(30):
-            os.mkdir(self.lab.at(1, f"old{number}"))
-            write(self.lab.at(1, f"old{number}", "note"), "old")
-            self.lab.kinfs(1, "put", f"key{number}", "old").check_returncode()
-        with ThreadPoolExecutor() as pool:
-            writers = [pool.submit(self.keep_writing, host) for host in (1, 6)]
-            try:
-                for host in self.lab.each():
-                    with self.locks[host]:
-                        restart(self.lab, host, e2e.BIN)
-                wait_until(is_done, 120, lambda: self.lab.kinfs(1, "status").stdout.decode())
-            finally:
-                self.end.set()
-            for writer in writers:
-                writer.result()
-        self.lab.hold(self.files, self.folder, 30)
-        self.assertEqual({self.lab.kinfs(10, "get", f"key{n}").stdout.strip() for n in range(30)}, {b"old"})
-        self.lab.cut(9)
-        self.assertEqual({read(self.lab.at(9, f"old{n}", "note")) for n in range(30)}, {b"old"})
-        self.lab.heal()
-        check_team(self, self.lab, 10)
+    def test_at_each_early_batch(self):
+        for file in ARCHIVES:
+            for point in [("fdatasync", [], 3), *(("write", self.LOGS, number) for number in range(1, 6))]:
+                with self.subTest(os.path.basename(file), call=point[0], number=point[2]), lab_for(file) as lab:
+                    expected, _ = unpack(file, lab)
+                    kill_start(lab, *point)
+                    self.start(lab, expected)
 
 
 if __name__ == "__main__":
@@ -660,8 +412,4 @@ if __name__ == "__main__":
     if "--make" in sys.argv:
         make(sys.argv[sys.argv.index("--make") + 1])
         sys.exit()
-    if "--with" in sys.argv:
-        at = sys.argv.index("--with")
-        sys.argv[at + 1:at + 2] = []
-        sys.argv.remove("--with")
     e2e.main()

@@ -1,13 +1,10 @@
 """Tests that a stolen host is out, and that invitations can be withdrawn.
 
-    stolen.py                  hosts of this release
-    stolen.py --with FOLDER    also with a member that runs the programs in FOLDER, which know no bans;
-                               tests/run --upgrade does that
+KINFS_RELEASED names the folder with the programs of an older release, for one more test; tests/run --upgrade sets it.
 """
 import json
 import os
 import signal
-import sys
 import unittest
 
 import lab as e2e
@@ -16,9 +13,7 @@ from joining import ATTENTION, DONE, REFUSED, USAGE, Joining
 from lab import Lab, read, wait_until, write
 from sample_tree import described
 
-OLDER = sys.argv.pop(sys.argv.index("--with") + 1) if "--with" in sys.argv else ""
-if OLDER:
-    sys.argv.remove("--with")
+OLDER = os.environ.get("KINFS_RELEASED", "")
 FILES = {"small": b"kept\n", "large": b"kept" * 200_000}
 
 
@@ -252,25 +247,22 @@ class Theft(Joining):
         self.says(one.run("kinfs", "invite", "--withdraw", "all"), DONE, "withdrawn 1 invitation")
         self.assertEqual(json.loads(one.must("kinfs", "invite", "--list", "--json")), [])
 
-    @unittest.skipUnless(OLDER, "needs the programs of another release: --with FOLDER")
-    def test_a_member_of_an_older_release_is_named_until_it_is_updated(self):
+    @unittest.skipUnless(OLDER, "needs the programs of an older release in KINFS_RELEASED")
+    def test_a_member_of_an_older_release_is_named_until_it_is_upgraded(self):
+        def upgrade(host):
+            host.programs = e2e.BIN
+            host.must("kinfs", "upgrade")
         server, old, laptop, _ = self.hosts.all
-        old.programs = OLDER
-        self.found(old, server, laptop)  # a new host would found it at a format level that the old one cannot read
-        self.says(server.run("kinfs", "leave", "--stolen", "host3"), ATTENTION, "host2 runs an older release")
-        self.says(old.run(e2e.program("kinfs"), "leave", "--stolen", "host3"), None, "is of an older release")
-        self.settled(old)
-        self.assertEqual(server.status()["attention"][0], "host2 needs an update to shut host3 out")
-        self.has_files(server, old)
-        old.kill("kinfsd", "mount.kinfs")
-        old.programs = server.programs
-        old.start()
+        server.programs = old.programs = laptop.programs = OLDER
+        self.found(server, old, laptop, roaming=[laptop])
+        upgrade(server)
+        upgrade(laptop)
+        self.says(server.run("kinfs", "leave", "--stolen", "host3"), ATTENTION, "host2 runs another release")
+        self.assertEqual([one["older_release"] for one in server.status()["stolen"]], [["host2"]])
+        upgrade(old)
         self.settled(server, old)
         self.is_refused_anew(laptop, old)
-        old.kill("kinfsd", "mount.kinfs")
-        self.says(old.run(os.path.join(OLDER, "kinfsd")), REFUSED, "upgrade")
-        old.start()
-        self.has_files(old)
+        self.has_files(server, old)
 
 
 class ListedHosts(unittest.TestCase):
