@@ -26,6 +26,7 @@
 #include "cluster/net/zmq_transport.h"
 #include "daemon/base/disk_note.h"
 #include "daemon/base/history_handover.h"
+#include "daemon/base/old_mounts.h"
 #include "daemon/find/peer_finder.h"
 #include "daemon/host/copies/service.h"
 #include "daemon/host/host.h"
@@ -196,6 +197,7 @@ Result<void> Daemon::Impl::open_all() {
   if (!members) return pass(std::move(members));
   announce(*members, *keys);
   self = cluster::node_id_of(keys->public_key);
+  if (auto alone = check_no_old_mount(config); !alone) return alone;
   if (auto there = check_data_disk(config, keys->public_key); !there) return there;
   if (auto opened = open_store(); !opened) return opened;
   auto pinned = Pins::open(config.data_dir);

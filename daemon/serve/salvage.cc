@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 #include <unistd.h>
 
+#include "daemon/base/old_mounts.h"
 #include "daemon/base/remains.h"
 #include "daemon/serve/local_node.h"
 #include "daemon/serve/lost_folders.h"
@@ -85,6 +86,7 @@ Result<void> salvage_store(const Config& config, const std::string& path, bool i
 }  // namespace
 
 Result<void> salvage(const Config& config) {
+  if (auto alone = check_no_old_mount(config); !alone) return alone;
   bool has_salvaged = false;
   for (const bool is_local : {false, true}) {
     const auto path = is_local ? LocalNode::path_of(config) : config.data_dir;

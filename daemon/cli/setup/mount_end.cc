@@ -100,14 +100,12 @@ Result<void> forget_for_boots(const std::string& socket, const std::string& dire
 
 }  // namespace
 
-Result<void> check_mount_can_end(const std::string& directory) {
+Result<void> check_can_unmount(const std::string& directory) {
   const auto mount = fs::mounted_at(directory);
   const auto refuse = [&](const std::string& why) { return fail(Errc::kRefused, printable(directory) + " " + why); };
   if (!mount || mount->type != fs::kMountType) return refuse("is no mount of kinfs; `kinfs status` lists them");
   if (mount->user != ::geteuid())
     return refuse(fmt::format("was mounted by user {}; run this as that user", mount->user));
-  if (is_in_fstab(directory) && ::access(kFstab, W_OK) != 0)
-    return refuse(fmt::format("is in {}, which this command cannot change; remove its line first", kFstab));
   for (const auto& other : fs::mount_table()) {
     if (other.directory.starts_with(directory + "/"))
       return refuse("has a mount below it; unmount " + printable(other.directory));
@@ -119,6 +117,14 @@ Result<void> check_mount_can_end(const std::string& directory) {
                               place.process == "self" ? "" : ", in the container of process " + place.process));
   }
   return check_unused(*mount);
+}
+
+Result<void> check_mount_can_end(const std::string& directory) {
+  if (has_kinfs_at(directory) && is_in_fstab(directory) && ::access(kFstab, W_OK) != 0) {
+    return fail(Errc::kRefused, fmt::format("{} is in {}, which this command cannot change; remove its line first",
+                                            printable(directory), kFstab));
+  }
+  return check_can_unmount(directory);
 }
 
 Result<int> end_mount(const std::string& directory, const std::function<Result<void>()>& last_use) {

@@ -8,7 +8,9 @@
 
 namespace kinfs::daemon {
 
-/// Fails unless this user can end the kinfs mount at `directory` now: with kBusy while other programs use it.
+/// Fails unless this user can unmount the kinfs mount at `directory` now: with kBusy while other programs use it.
+Result<void> check_can_unmount(const std::string& directory);
+/// Also fails unless this user can keep it from coming back.
 Result<void> check_mount_can_end(const std::string& directory);
 
 /// Hides the mount, and calls `last_use` once no other program has it. That function can still read through descriptors

@@ -10,6 +10,7 @@
 #include <sstream>
 
 #include "daemon/base/disk_note.h"
+#include "daemon/base/old_mounts.h"
 #include "daemon/cli/common/mounts.h"
 #include "daemon/cli/common/volume_lookup.h"
 #include "daemon/cli/setup/admission.h"
@@ -277,6 +278,7 @@ Result<void> DiskChange::mount_again() const {
 int replace_disk(const ReplaceDiskOptions& options, const std::string& socket) {
   const auto host = Launcher::of_host(options.config, socket);
   if (!host) return give_up(host.error());
+  if (const auto alone = check_no_old_mount(host->second); !alone) return give_up(alone.error());
   DiskChange change(host->first, host->second, options.data_dir);
   Result<void> done;
   if (change.is_switched()) {

@@ -23,6 +23,7 @@ namespace {
 /// Fails if other hosts may count on this one.
 Result<void> check_dispensable(const Launcher& launcher, const Config& config) {
   const auto status = status_at(config.socket);
+  if (!status && status.error().code == Errc::kFormat) return tl::unexpected(status.error());
   if (!status) {
     return fail(Errc::kRefused, fmt::format("kinfsd does not answer, so it is not known whether other hosts need this "
                                             "one. Start it with `{}`, or add --force",
