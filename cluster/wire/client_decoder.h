@@ -23,8 +23,6 @@ class ClientDecoder : public FieldDecoder {
       }
       case wire::Request::kPut:
         return put(*in.mutable_put());
-      case wire::Request::kCommit:
-        return put(*in.mutable_commit());
       case wire::Request::kPutBlock: {
         auto& put = *in.mutable_put_block();
         auto patch = put.patch().empty() ? nullptr : share(bounded(put.mutable_patch(), kMaxBlockBytes, "a patch"));

@@ -191,7 +191,7 @@ struct BodyWriter {
     put(scan->mutable_limit(), in.limit);
   }
   void operator()(wire::Request* out, const PutRequest& in) {
-    auto* to = in.has_blocks() ? out->mutable_commit() : out->mutable_put();
+    auto* to = out->mutable_put();
     put_partition(to, in);
     to->set_sync(in.options.sync);
     to->set_exclusive(in.options.exclusive);
@@ -393,7 +393,7 @@ struct BodyWriter {
     put(page->mutable_stat(), in.stat);
   }
   void operator()(wire::NodeHeader* out, const WriteRows& in) {
-    auto* write = in.blocks.empty() && in.values.empty() ? out->mutable_write_rows() : out->mutable_write_changes();
+    auto* write = out->mutable_write_rows();
     put_partition(write, in);
     put_rows(write->mutable_rows(), in.rows);
     write->set_sync(in.sync);
@@ -547,8 +547,9 @@ struct BodyWriter {
   }
   void operator()(wire::NodeHeader* out, const Reclaim& in) { put(out->mutable_reclaim(), in.blocks); }
   void operator()(wire::NodeHeader* out, const SyncBlocks& in) {
-    put(in.carry ? out->mutable_carry_blocks() : out->mutable_sync_blocks(), in.blocks);
-    if (!in.carry) out->mutable_sync_blocks()->set_checks(in.checks);
+    put(out->mutable_sync_blocks(), in.blocks);
+    out->mutable_sync_blocks()->set_carry(in.carry);
+    out->mutable_sync_blocks()->set_checks(in.checks);
   }
   void operator()(wire::NodeHeader* out, const SyncBlocksReply& in) {
     out->mutable_sync_blocks_reply()->set_all(in.all);

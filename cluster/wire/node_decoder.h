@@ -28,8 +28,6 @@ class NodeDecoder : public ClientDecoder {
         return read_page_reply(*in.mutable_read_page_reply());
       case wire::NodeHeader::kWriteRows:
         return write_rows(*in.mutable_write_rows());
-      case wire::NodeHeader::kWriteChanges:
-        return write_rows(*in.mutable_write_changes());
       case wire::NodeHeader::kWriteRowsReply:
         return write_rows_reply(*in.mutable_write_rows_reply());
       case wire::NodeHeader::kHandOver:
@@ -58,9 +56,7 @@ class NodeDecoder : public ClientDecoder {
       case wire::NodeHeader::kCompareItemsReply:
         return compare_items_reply(*in.mutable_compare_items_reply());
       case wire::NodeHeader::kSyncBlocks:
-        return SyncBlocks{block_set(*in.mutable_sync_blocks()), false, in.sync_blocks().checks()};
-      case wire::NodeHeader::kCarryBlocks:
-        return SyncBlocks{block_set(*in.mutable_carry_blocks()), true};
+        return SyncBlocks{block_set(*in.mutable_sync_blocks()), in.sync_blocks().carry(), in.sync_blocks().checks()};
       case wire::NodeHeader::kSyncBlocksReply:
         return SyncBlocksReply{in.sync_blocks_reply().all()};
       case wire::NodeHeader::kLock:
