@@ -108,17 +108,18 @@ class ClientDecoder : public FieldDecoder {
 
  private:
   ChangeMemberRequest change_member(wire::ChangeMember& in) {
-    const auto change = static_cast<int>(in.change());
-    require(change >= wire::CHANGE_LEAVE && change <= wire::CHANGE_BAN, "a change of a member of the kind {}", change);
+    const auto change = in.change();
+    require(change != 0 && change <= static_cast<std::uint32_t>(ChangeMemberRequest::Change::kBan),
+            "a change of a member of the kind {}", change);
     require(in.weight() <= kMaxWeight, "a member's weight of {}; at most {} is allowed", in.weight(), kMaxWeight);
     return {bounded(in.mutable_host(), kMaxNameBytes, "a host's name"), ChangeMemberRequest::Change(change), in.force(),
             in.weight(), bounded(in.mutable_zone(), kMaxNameBytes, "a zone's name")};
   }
 
   VolumesRequest ask_volumes(wire::AskVolumes& in) {
-    const auto change = static_cast<int>(in.change());
-    require(change >= wire::VOLUME_NONE && change <= wire::VOLUME_REMOVE, "a change of a volume of the kind {}",
-            change);
+    const auto change = in.change();
+    require(change <= static_cast<std::uint32_t>(VolumesRequest::Change::kRemove),
+            "a change of a volume of the kind {}", change);
     require(in.type() <= static_cast<std::uint32_t>(crdt::Type::kRegister), "a volume of the type {}", in.type());
     return {VolumesRequest::Change(change), bounded(in.mutable_name(), kMaxNameBytes, "a volume's name"),
             crdt::Type(in.type())};

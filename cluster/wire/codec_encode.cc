@@ -18,7 +18,7 @@ void put_opening(wire::Opening* out, const OpeningId& in) {
 
 std::uint64_t raw(NodeId id) { return static_cast<std::uint64_t>(id); }
 std::uint64_t raw(Checksum sum) { return static_cast<std::uint64_t>(sum); }
-wire::ItemKind kind_of(ItemKind kind) { return kind == ItemKind::kRow ? wire::ITEM_ROW : wire::ITEM_BLOCK; }
+std::uint32_t raw(ItemKind kind) { return static_cast<std::uint32_t>(kind); }
 std::uint32_t raw(VolumeId id) { return static_cast<std::uint32_t>(id); }
 
 void put(wire::LockRange* out, const LockRange& in) {
@@ -43,56 +43,8 @@ void put(wire::LockCall* out, const LockCall& in) {
   for (const auto& wish : in.awaited) put(out->add_awaited(), wish);
 }
 
-wire::FailureCode code_of(Errc code) {
-  switch (code) {
-    case Errc::kNotFound:
-      return wire::FAILURE_NOT_FOUND;
-    case Errc::kExists:
-      return wire::FAILURE_EXISTS;
-    case Errc::kInvalid:
-      return wire::FAILURE_INVALID;
-    case Errc::kNameTooLong:
-      return wire::FAILURE_NAME_TOO_LONG;
-    case Errc::kTooLarge:
-      return wire::FAILURE_TOO_LARGE;
-    case Errc::kNotDirectory:
-      return wire::FAILURE_NOT_DIRECTORY;
-    case Errc::kIsDirectory:
-      return wire::FAILURE_IS_DIRECTORY;
-    case Errc::kNotEmpty:
-      return wire::FAILURE_NOT_EMPTY;
-    case Errc::kNotPermitted:
-      return wire::FAILURE_NOT_PERMITTED;
-    case Errc::kAccess:
-      return wire::FAILURE_ACCESS;
-    case Errc::kUnavailable:
-      return wire::FAILURE_UNAVAILABLE;
-    case Errc::kTimeout:
-      return wire::FAILURE_TIMEOUT;
-    case Errc::kBusy:
-      return wire::FAILURE_BUSY;
-    case Errc::kCancelled:
-      return wire::FAILURE_CANCELLED;
-    case Errc::kNoSpace:
-      return wire::FAILURE_NO_SPACE;
-    case Errc::kCorrupt:
-      return wire::FAILURE_CORRUPT;
-    case Errc::kFormat:
-      return wire::FAILURE_FORMAT;
-    case Errc::kRefused:
-      return wire::FAILURE_REFUSED;
-    case Errc::kUnsupported:
-      return wire::FAILURE_UNSUPPORTED;
-    case Errc::kIo:
-      return wire::FAILURE_IO;
-    case Errc::kInternal:
-      return wire::FAILURE_INTERNAL;
-  }
-  return wire::FAILURE_INTERNAL;
-}
-
 void put(wire::Failure* out, const Error& in) {
-  out->set_code(code_of(in.code));
+  out->set_code(static_cast<std::uint32_t>(in.code) + 1);
   out->set_text(in.text.substr(0, kMaxErrorTextBytes));
 }
 
@@ -242,7 +194,7 @@ struct BodyWriter {
   void operator()(wire::Request* out, const ChangeMemberRequest& in) {
     auto* to = out->mutable_change_member();
     to->set_host(in.host);
-    to->set_change(static_cast<wire::MemberChange>(in.change));
+    to->set_change(static_cast<std::uint32_t>(in.change));
     to->set_force(in.force);
     to->set_weight(in.weight);
     to->set_zone(in.zone);
@@ -250,7 +202,7 @@ struct BodyWriter {
 
   void operator()(wire::Request* out, const VolumesRequest& in) {
     auto* to = out->mutable_volumes();
-    to->set_change(static_cast<wire::VolumeChange>(in.change));
+    to->set_change(static_cast<std::uint32_t>(in.change));
     to->set_name(in.name);
     to->set_type(static_cast<std::uint32_t>(in.type));
   }
@@ -466,7 +418,7 @@ struct BodyWriter {
     auto* compare = out->mutable_compare_partitions();
     for (const auto& sum : in.sums) {
       auto* to = compare->add_sums();
-      to->set_kind(kind_of(sum.kind));
+      to->set_kind(raw(sum.kind));
       to->set_partition(sum.partition);
       to->set_items(sum.items);
       to->set_digest(Bytes(bytes_view(sum.digest)));
@@ -478,7 +430,7 @@ struct BodyWriter {
   }
   void operator()(wire::NodeHeader* out, const CompareItems& in) {
     auto* compare = out->mutable_compare_items();
-    compare->set_kind(kind_of(in.kind));
+    compare->set_kind(raw(in.kind));
     compare->set_partition(in.partition);
     compare->set_after(in.after);
     for (const auto leaf : in.leaves) compare->add_leaf(leaf);

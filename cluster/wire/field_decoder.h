@@ -9,7 +9,6 @@
 #include <optional>
 
 #include "cluster/wire/codec.h"
-#include "cluster/wire/failure_codes.h"
 #include "cluster/wire/wire.pb.h"
 #include "storage/model/record_codec.h"
 
@@ -204,9 +203,10 @@ class FieldDecoder {
   }
 
   Error failure(wire::Failure& in) {
-    const auto code = errc_of(in.code());
-    require(code.has_value(), "an error of an unknown kind, {}", static_cast<int>(in.code()));
-    return {code.value_or(Errc::kInternal), bounded(in.mutable_text(), kMaxErrorTextBytes, "an error's text")};
+    const std::uint32_t code = in.code() - 1;
+    require(code <= static_cast<std::uint32_t>(Errc::kInternal), "an error of an unknown kind, {}", in.code());
+    return {error_ ? Errc::kInternal : static_cast<Errc>(code),
+            bounded(in.mutable_text(), kMaxErrorTextBytes, "an error's text")};
   }
 
  private:

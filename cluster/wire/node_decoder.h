@@ -186,13 +186,14 @@ class NodeDecoder : public ClientDecoder {
     return out;
   }
 
-  ItemKind item_kind(wire::ItemKind in) {
-    require(in == wire::ITEM_ROW || in == wire::ITEM_BLOCK, "items of an unknown kind, {}", static_cast<int>(in));
-    return in == wire::ITEM_BLOCK ? ItemKind::kBlock : ItemKind::kRow;
+  ItemKind item_kind(std::uint32_t in) {
+    const bool is_block = in == static_cast<std::uint32_t>(ItemKind::kBlock);
+    require(is_block || in == static_cast<std::uint32_t>(ItemKind::kRow), "items of an unknown kind, {}", in);
+    return is_block ? ItemKind::kBlock : ItemKind::kRow;
   }
 
-  std::uint16_t partition(std::uint32_t in, wire::ItemKind kind = wire::ITEM_ROW) {
-    const auto count = kind == wire::ITEM_ROW ? kShards : kPartitions;
+  std::uint16_t partition(std::uint32_t in, ItemKind kind = ItemKind::kRow) {
+    const auto count = kind == ItemKind::kRow ? kShards : kPartitions;
     require(in < count, "partition {}; there are {}", in, count);
     return static_cast<std::uint16_t>(in);
   }
@@ -270,13 +271,15 @@ class NodeDecoder : public ClientDecoder {
     length(in.sums_size(), kMaxSums, "sums");
     for (const auto& s : in.sums()) {
       if (error()) break;
-      out.sums.push_back({item_kind(s.kind()), partition(s.partition(), s.kind()), s.items(), digest(s.digest())});
+      const auto kind = item_kind(s.kind());
+      out.sums.push_back({kind, partition(s.partition(), kind), s.items(), digest(s.digest())});
     }
     return out;
   }
 
   CompareItems compare_items(wire::CompareItems& in) {
-    CompareItems out{item_kind(in.kind()), partition(in.partition(), in.kind()), item_key(in.mutable_after()), {}};
+    const auto kind = item_kind(in.kind());
+    CompareItems out{kind, partition(in.partition(), kind), item_key(in.mutable_after()), {}};
     require(in.leaf_size() == static_cast<int>(kLeaves), "{} leaves", in.leaf_size());
     if (!error()) out.leaves.assign(in.leaf().begin(), in.leaf().end());
     return out;

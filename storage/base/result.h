@@ -12,6 +12,7 @@
 
 namespace kinfs {
 
+/// The numbers are sent (cluster/wire/wire.proto), so their order is a part of the format. kInternal stays last.
 enum class Errc {
   kNotFound,      // the thing named does not exist, concluded from enough replicas
   kExists,        // the name is taken
