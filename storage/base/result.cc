@@ -1,59 +1,21 @@
-// Names of error codes. The switch has no default label, so that a new code does not compile without a name.
 #include "storage/base/result.h"
 
 #include <fmt/format.h>
 
+#include <array>
 #include <cerrno>
 #include <system_error>
 
 namespace kinfs {
 
 std::string_view errc_name(Errc code) {
-  switch (code) {
-    case Errc::kNotFound:
-      return "not found";
-    case Errc::kExists:
-      return "exists";
-    case Errc::kInvalid:
-      return "invalid";
-    case Errc::kNameTooLong:
-      return "name too long";
-    case Errc::kTooLarge:
-      return "too large";
-    case Errc::kNotDirectory:
-      return "not a directory";
-    case Errc::kIsDirectory:
-      return "is a directory";
-    case Errc::kNotEmpty:
-      return "not empty";
-    case Errc::kNotPermitted:
-      return "not permitted";
-    case Errc::kAccess:
-      return "access denied";
-    case Errc::kUnavailable:
-      return "unavailable";
-    case Errc::kTimeout:
-      return "timeout";
-    case Errc::kBusy:
-      return "busy";
-    case Errc::kCancelled:
-      return "cancelled";
-    case Errc::kNoSpace:
-      return "no space";
-    case Errc::kCorrupt:
-      return "corrupt";
-    case Errc::kFormat:
-      return "format";
-    case Errc::kRefused:
-      return "refused";
-    case Errc::kUnsupported:
-      return "unsupported";
-    case Errc::kIo:
-      return "io";
-    case Errc::kInternal:
-      return "internal";
-  }
-  return "unknown";  // only for a value that was never an Errc
+  static constexpr std::array kNames{"not found",       "exists",         "invalid",   "name too long", "too large",
+                                     "not a directory", "is a directory", "not empty", "not permitted", "access denied",
+                                     "unavailable",     "timeout",        "busy",      "cancelled",     "no space",
+                                     "corrupt",         "format",         "refused",   "unsupported",   "io",
+                                     "internal"};
+  static_assert(kNames.size() == static_cast<std::size_t>(Errc::kInternal) + 1, "each Errc has a name");
+  return kNames.at(static_cast<std::size_t>(code));
 }
 
 tl::unexpected<Error> file_error(std::string_view what, const std::string& path, int error) {
