@@ -60,28 +60,18 @@ Result<wire::NodeHeader*> unpack(google::protobuf::Arena& arena, wire::NodeHeade
 }
 
 /// Memory of one decoding: on the stack as far as it goes.
-class Scratch {
- public:
-  google::protobuf::Arena& arena() { return arena_; }
-
- private:
-  static google::protobuf::ArenaOptions options(char* block, std::size_t size) {
-    google::protobuf::ArenaOptions o;
-    o.initial_block = block;
-    o.initial_block_size = size;
-    return o;
-  }
-  alignas(std::max_align_t) char block_[kArenaBytes];
-  google::protobuf::Arena arena_{options(block_, sizeof block_)};
+struct Scratch {
+  alignas(std::max_align_t) char block[kArenaBytes];
+  google::protobuf::Arena arena{block, sizeof block};
 };
 
 }  // namespace
 
 Result<Received<Message>> receive_message(ByteView bytes, SharedBytes payload) {
   Scratch scratch;
-  const auto outer = parse<wire::NodeHeader>(scratch.arena(), bytes);
+  const auto outer = parse<wire::NodeHeader>(scratch.arena, bytes);
   if (!outer) return tl::unexpected(outer.error());
-  const auto header = unpack(scratch.arena(), *outer, payload);
+  const auto header = unpack(scratch.arena, *outer, payload);
   if (!header) return tl::unexpected(header.error());
   auto& in = **header;
   decoding::NodeDecoder decoder(declared_payload(in), std::move(payload));
@@ -112,7 +102,7 @@ Result<Received<Message>> receive_message(ByteView bytes, SharedBytes payload) {
 
 Result<Received<ClientFrame>> receive_client_frame(ByteView bytes, SharedBytes payload) {
   Scratch scratch;
-  const auto header = parse<wire::ClientHeader>(scratch.arena(), bytes);
+  const auto header = parse<wire::ClientHeader>(scratch.arena, bytes);
   if (!header) return tl::unexpected(header.error());
   auto& in = **header;
   decoding::ClientDecoder decoder(declared_payload(in), std::move(payload));

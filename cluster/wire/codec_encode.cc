@@ -545,10 +545,7 @@ struct BodyWriter {
 template <class Header, class F>
 Encoded encode_with(F fill) {
   alignas(std::max_align_t) char block[kArenaBytes];
-  google::protobuf::ArenaOptions options;
-  options.initial_block = block;
-  options.initial_block_size = sizeof block;
-  google::protobuf::Arena arena(options);
+  google::protobuf::Arena arena(block, sizeof block);
   auto* header = google::protobuf::Arena::CreateMessage<Header>(&arena);
   header->set_protocol_version(kProtocolVersion);
   BodyWriter writer;

@@ -18,12 +18,6 @@ namespace {
 constexpr std::size_t kMaxSymlinkBytes = 4095;
 constexpr std::size_t kMaxHostBytes = 255;
 
-Bytes serialize(const google::protobuf::MessageLite& m) {
-  Bytes out;
-  m.SerializeToString(&out);
-  return out;
-}
-
 template <std::size_t N>
 bool read_digest(const std::string& in, std::array<std::uint8_t, N>& out) {
   if (in.empty()) return true;
@@ -77,7 +71,7 @@ Bytes encode_unreadable(const Entry& entry) {
   out.set_generation(entry.generation);
   out.clear_branch();
   if (entry.branch) write_branch(*entry.branch, *out.mutable_branch());
-  return serialize(out);
+  return out.SerializeAsString();
 }
 
 /// Reads the fields of a directory's row that this release knows, and notes whether there are others.
@@ -205,7 +199,7 @@ Bytes encode(const Entry& entry) {
   write_own_file(entry.own_file, out);
   out.set_generation(entry.generation);
   if (entry.branch) write_branch(*entry.branch, *out.mutable_branch());
-  return serialize(out);
+  return out.SerializeAsString();
 }
 
 bool may_be_directory(ByteView value) {
@@ -314,7 +308,7 @@ Bytes encode(const DirectoryAttributes& attributes) {
   }
   if (attributes.uid_set) out.set_uid_set(attributes.uid_set->value);
   if (attributes.gid_set) out.set_gid_set(attributes.gid_set->value);
-  return serialize(out);
+  return out.SerializeAsString();
 }
 
 Result<DirectoryAttributes> decode_attributes(ByteView bytes) {
@@ -391,7 +385,7 @@ Bytes encode(const Marker& marker) {
     write_event(event, *to.mutable_version());
     write_branch(branch, *to.mutable_branch());
   }
-  return serialize(out);
+  return out.SerializeAsString();
 }
 
 Result<Marker> decode_marker(ByteView bytes) {

@@ -63,9 +63,7 @@ Bytes encode(const DirectoryPlace& place) {
   out.set_changed(place.life.changed.value);
   out.set_mended(place.life.mended);
   out.set_removed(place.life.removed);
-  Bytes bytes;
-  out.SerializeToString(&bytes);
-  return bytes;
+  return out.SerializeAsString();
 }
 
 Result<DirectoryPlace> decode_place(ByteView bytes) {

@@ -36,28 +36,16 @@ Result<void> known(const Message& m, std::string_view what) {
 template <class Message>
 class Local {
  public:
-  Local() : arena_(options(block_)), message_(google::protobuf::Arena::CreateMessage<Message>(&arena_)) {}
+  Local() : arena_(block_.data(), block_.size()), message_(google::protobuf::Arena::CreateMessage<Message>(&arena_)) {}
   Local(const Local&) = delete;
   Local& operator=(const Local&) = delete;
   Message& operator*() { return *message_; }
 
  private:
-  static google::protobuf::ArenaOptions options(std::array<char, 4096>& block) {
-    google::protobuf::ArenaOptions options;
-    options.initial_block = block.data();
-    options.initial_block_size = block.size();
-    return options;
-  }
   alignas(std::max_align_t) std::array<char, 4096> block_;
   google::protobuf::Arena arena_;
   Message* message_;
 };
-
-Bytes serialize(const google::protobuf::MessageLite& m) {
-  Bytes out;
-  m.SerializeToString(&out);
-  return out;
-}
 
 // --- Version ---
 
@@ -239,7 +227,7 @@ Bytes encode_row(const Row& row) {
   to_proto(row.context, p);
   for (const Version& v : row.versions) to_proto(v, *p.add_version());
   p.set_gone(row.gone.value);
-  return serialize(p);
+  return p.SerializeAsString();
 }
 
 /// Fields 10 and 11 of record::Row, which begin no other row.
@@ -290,7 +278,7 @@ Bytes encode_version(const Version& version) {
   Local<record::Version> local;
   auto& p = *local;
   to_proto(version, p);
-  return serialize(p);
+  return p.SerializeAsString();
 }
 
 Result<Version> decode_version(ByteView bytes) {
@@ -304,7 +292,7 @@ Bytes encode_context(const CausalContext& context) {
   Local<record::Row> local;
   auto& p = *local;
   to_proto(context, p);
-  return serialize(p);
+  return p.SerializeAsString();
 }
 
 Result<CausalContext> decode_context(ByteView bytes) {
@@ -420,7 +408,7 @@ Result<Layouts> from_proto(record::Layouts& p) {
 Bytes encode_layouts(const Layouts& layouts) {
   record::Layouts p;
   to_proto(layouts, p);
-  return serialize(p);
+  return p.SerializeAsString();
 }
 
 Result<Layouts> decode_layouts(ByteView bytes) {
@@ -461,7 +449,7 @@ Bytes encode_meta(const NodeMeta& meta) {
   if (meta.layouts.base.id.number != 0) to_proto(meta.layouts, *p.mutable_layouts());
   p.set_volumes(encode_volumes(meta.volumes));
   p.set_bans(encode_bans(meta.bans));
-  return serialize(p);
+  return p.SerializeAsString();
 }
 
 Result<NodeMeta> decode_meta(ByteView bytes) {
@@ -525,7 +513,7 @@ Bytes encode_tree_ref(const TreeRef& ref) {
   p.set_sort_key(ref.row.sort_key);
   p.set_holder(stored_holder(ref));
   p.set_unused_since(ref.unused_since);
-  return serialize(p);
+  return p.SerializeAsString();
 }
 
 Result<TreeRef> decode_tree_ref(VolumeId volume, ByteView bytes) {
@@ -556,7 +544,7 @@ Bytes encode_location(const BlockLocation& location) {
   p.set_first_put_at(location.first_put_at);
   for (const auto anchor : location.anchors) p.add_anchors(static_cast<std::uint64_t>(anchor));
   p.set_is_borrowed(location.is_borrowed);
-  return serialize(p);
+  return p.SerializeAsString();
 }
 
 Result<BlockLocation> decode_location(ByteView bytes) {
