@@ -75,7 +75,7 @@ bool has_damaged_log(const std::string& path);
 bool has_cut_log(const std::string& path);
 void forget_cut_log(const std::string& path);
 
-/// Read and set the bit of a partition in NodeMeta::erased_in and NodeMeta::incomplete.
+/// Read and set the bit of a partition in NodeMeta::incomplete.
 bool names_partition(const Bytes& bits, std::uint16_t partition);
 void name_partition(Bytes& bits, std::uint16_t partition);
 

@@ -428,7 +428,6 @@ Bytes encode_meta(const NodeMeta& meta) {
   p.set_boot(meta.boot);
   p.set_counter_floor(meta.counter_floor);
   p.set_counter_erased(meta.counter_erased);
-  p.set_erased_in(meta.erased_in);
   for (const auto floor : meta.floors) p.add_floor(floor.value);
   p.set_horizon(meta.horizon.value);
   p.set_age_ms(meta.age_ms);
@@ -465,7 +464,6 @@ Result<NodeMeta> decode_meta(ByteView bytes) {
   meta.boot = p.boot();
   meta.counter_floor = p.counter_floor();
   meta.counter_erased = p.counter_erased();
-  meta.erased_in = p.erased_in();
   if (p.floor_size() % kPartitions != 0 || p.floor_size() > 2 * kPartitions)
     return corrupt("a node's record has a part of its floors");
   for (const auto floor : p.floor()) meta.floors.push_back({floor});

@@ -83,15 +83,14 @@ struct NodeMeta {
   std::vector<Member> members;         // empty: the configuration names them
   Layouts layouts;
   std::uint64_t counter_erased = 0;  // no erased row had a dot of this node at or above it
-  Bytes erased_in;                   // a bit for each partition, the lowest of each byte first
   /// Each partition has a floor (cluster/core/upkeep/reaper.h), or none has. If there are twice as many, the first half
   /// is for keys, and the second for files.
   std::vector<Hlc> floors;
   Hlc horizon;              // a write with a clock up to it gets a new one, see cluster/core/upkeep/horizon.h
   std::uint64_t age_ms = 0;          // how long the node has run on this directory, at least
   Volumes volumes;                   // the volumes that users made, see with_first_volumes
-  /// Bits as in erased_in: rows may be missing here that other owners have. If it is not empty, blocks may be too, also
-  /// if no bit is set.
+  /// A bit for each partition, the lowest of each byte first: rows may be missing here that other owners have. If it is
+  /// not empty, blocks may be too, also if no bit is set.
   Bytes incomplete;
   ContactBook contacts;
   Bans bans;  // see cluster/core/members/bans.h

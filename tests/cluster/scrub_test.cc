@@ -151,7 +151,7 @@ TEST_F(DamagedRowTest, IsMadeFromWhatAllOthersHave) {
   EXPECT_EQ(node->rows_waiting(), 0u);
   // What this host made before, and the damaged bytes may have had, is not vouched for.
   const auto meta = **disk.meta();
-  EXPECT_TRUE(names_partition(meta.erased_in, partition_of(key.volume, key.partition_key)));
+  EXPECT_NE(meta.counter_erased, 0U);
 }
 
 /// What that one had may have been all that was left.

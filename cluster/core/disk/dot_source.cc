@@ -61,9 +61,7 @@ void DotSource::runs(Time now) {
 }
 
 NodeMeta DotSource::erases(Shard shard) {
-  const auto partition = partition_of(shard);
-  erased_[partition] = meta_.counter_erased = next_;
-  name_partition(meta_.erased_in, partition);
+  erased_[partition_of(shard)] = meta_.counter_erased = next_;
   return meta_;
 }
 

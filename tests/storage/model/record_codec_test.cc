@@ -131,7 +131,6 @@ TEST(RecordCodec, LayoutsKeepWhatTheySayAndNothingElseIsTakenForThem) {
   auto meta = kMeta;
   meta.layouts = two_layouts();
   meta.counter_erased = 77;
-  meta.erased_in = Bytes(128, '\5');
   meta.incomplete = Bytes(128, '\6');
   EXPECT_EQ(decode_meta(encode_meta(meta)), meta);
   auto changed = two_layouts();
