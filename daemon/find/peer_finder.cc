@@ -4,6 +4,7 @@
 
 #include "cluster/net/names.h"
 #include "daemon/base/status.h"
+#include "fs/format/fields.h"
 #include "storage/base/whole_file.h"
 
 namespace kinfs::daemon {

@@ -10,24 +10,16 @@
 
 #include "cluster/net/zmq_transport.h"
 #include "daemon/base/config.h"
+#include "daemon/base/packed_call.h"
 #include "daemon/find/address_book.h"
 #include "daemon/find/beacon.h"
 #include "daemon/host/host.h"
-#include "fs/format/fields.h"
 
 namespace kinfs::daemon {
 
 /// Takes the entries of the caller and of the members that it misses, and returns those that differ at the receiver.
-struct AddressesCall {
+struct AddressesCall : PackedCall<std::vector<AddressEntry>, std::vector<AddressEntry>> {
   static constexpr const char* kName = "addresses";
-  using Request = std::vector<AddressEntry>;
-  using Response = Request;
-  static Arguments encode_request(const Request& request) { return {fs::pack(request)}; }
-  static Result<Request> decode_request(const Arguments& arguments) {
-    return fs::unpack<Request>(arguments.empty() ? ByteView() : arguments.front());
-  }
-  static Bytes encode_response(const Response& response) { return fs::pack(response); }
-  static Result<Response> decode_response(ByteView bytes) { return fs::unpack<Response>(bytes); }
 };
 
 class PeerFinder : public Service {
