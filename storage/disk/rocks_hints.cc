@@ -9,16 +9,18 @@
 
 namespace kinfs {
 
-Result<void> RocksHints::visit_hints(HintKind kind, NodeId target, std::uint64_t after, std::size_t limit,
-                                     HintVisitor visit, void* out) const {
-  if (limit == 0 || after == UINT64_MAX) return {};
+template <class AnyHint, class Key>
+Result<std::vector<AnyHint>> RocksHints::list(HintKind kind, Result<Key> (*parse)(ByteView), NodeId target,
+                                              std::uint64_t after, std::size_t limit) const {
+  std::vector<AnyHint> out;
+  if (limit == 0 || after == UINT64_MAX) return out;
   std::uint64_t floor = 0, lowered = 0;
   {
     const std::lock_guard lock(mutex_);
     lowered = floors_lowered_;
     if (const auto at = floors_.find({kind, target}); at != floors_.end()) floor = at->second;
   }
-  if (floor == UINT64_MAX) return {};  // a journal asks for its blocks in each tick
+  if (floor == UINT64_MAX) return out;  // a journal asks for its blocks in each tick
   const Bytes end = hint_order_key(kind, target, UINT64_MAX) + '\0';
   const rocksdb::Slice upper = slice(end);
   auto options = iteration();
@@ -30,37 +32,23 @@ Result<void> RocksHints::visit_hints(HintKind kind, NodeId target, std::uint64_t
     const auto at = parse_hint_order_key(kind, view(it->key()));
     if (!at) return tl::unexpected<Error>(at.error());
     first = std::min(first, at->sequence);
-    if (auto ok = visit(out, *at, view(it->value())); !ok) return ok;
+    auto key = parse(view(it->value()));
+    if (!key) return pass(std::move(key));
+    out.push_back({at->target, at->sequence, std::move(*key)});
   }
   if (!it->status().ok()) return rocks_fail(it->status(), path_);
   // If no hint was added meanwhile, the first one found from the floor on is the new floor.
   const std::lock_guard lock(mutex_);
   if (floors_lowered_ == lowered && after < std::max<std::uint64_t>(floor, 1)) floors_[{kind, target}] = first;
-  return {};
+  return out;
 }
 
 Result<std::vector<Hint>> RocksHints::hints(NodeId target, std::uint64_t after, std::size_t limit) const {
-  std::vector<Hint> out;
-  const auto visit = [](void* list, const HintOrder& at, ByteView bytes) -> Result<void> {
-    auto key = parse_row_key(bytes);
-    if (!key) return pass(std::move(key));
-    static_cast<std::vector<Hint>*>(list)->push_back({at.target, at.sequence, std::move(*key)});
-    return {};
-  };
-  if (auto ok = visit_hints(HintKind::kRow, target, after, limit, visit, &out); !ok) return pass(std::move(ok));
-  return out;
+  return list<Hint>(HintKind::kRow, parse_row_key, target, after, limit);
 }
 
 Result<std::vector<BlockHint>> RocksHints::block_hints(NodeId target, std::uint64_t after, std::size_t limit) const {
-  std::vector<BlockHint> out;
-  const auto visit = [](void* list, const HintOrder& at, ByteView bytes) -> Result<void> {
-    auto key = parse_block_key(bytes);
-    if (!key) return pass(std::move(key));
-    static_cast<std::vector<BlockHint>*>(list)->push_back({at.target, at.sequence, std::move(*key)});
-    return {};
-  };
-  if (auto ok = visit_hints(HintKind::kBlock, target, after, limit, visit, &out); !ok) return pass(std::move(ok));
-  return out;
+  return list<BlockHint>(HintKind::kBlock, parse_block_key, target, after, limit);
 }
 
 /// Counts the hints. Unreadable ones are left out, so that everything else can be served.

@@ -51,9 +51,9 @@ class RocksHints {
   Result<void> drop_hint(rocksdb::WriteBatch& out, HintKind kind, NodeId target, std::uint64_t sequence,
                          const Bytes& key, Changes& changes) const;
   void count_hints();
-  using HintVisitor = Result<void> (*)(void* out, const HintOrder& at, ByteView key);
-  Result<void> visit_hints(HintKind kind, NodeId target, std::uint64_t after, std::size_t limit, HintVisitor visit,
-                           void* out) const;
+  template <class AnyHint, class Key>
+  Result<std::vector<AnyHint>> list(HintKind kind, Result<Key> (*parse)(ByteView), NodeId target, std::uint64_t after,
+                                    std::size_t limit) const;
 
   rocksdb::DB& db_;
   rocksdb::ColumnFamilyHandle* const family_;
