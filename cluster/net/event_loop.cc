@@ -26,6 +26,7 @@
 #include <vector>
 
 #include "cluster/net/awake_clock.h"
+#include "storage/base/descriptor.h"
 
 namespace kinfs::cluster {
 namespace {
@@ -54,8 +55,8 @@ struct EventLoop::Impl {
     std::function<void()> callback;
   };
 
-  int epoll_fd = -1;
-  int wake_fd = -1;
+  const Descriptor epoll_fd{::epoll_create1(EPOLL_CLOEXEC)};
+  const Descriptor wake_fd{::eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK)};
   std::unordered_map<std::uint64_t, std::shared_ptr<Entry>> entries;  // by serial
   std::unordered_map<int, std::uint64_t> serial_of;
   std::uint64_t next_serial = 1;  // 0 is wake_fd
@@ -72,7 +73,7 @@ struct EventLoop::Impl {
   void wake() const {
     const std::uint64_t one = 1;
     // The only failure is a counter at its maximum: then a wake-up is pending anyway.
-    [[maybe_unused]] const auto n = ::write(wake_fd, &one, sizeof one);
+    [[maybe_unused]] const auto n = ::write(wake_fd.get(), &one, sizeof one);
   }
 
   bool run_posted() {
@@ -118,7 +119,7 @@ struct EventLoop::Impl {
   void dispatch(const epoll_event& event) {
     if (event.data.u64 == 0) {
       std::uint64_t count = 0;
-      [[maybe_unused]] const auto n = ::read(wake_fd, &count, sizeof count);
+      [[maybe_unused]] const auto n = ::read(wake_fd.get(), &count, sizeof count);
       return;
     }
     const auto it = entries.find(event.data.u64);
@@ -129,21 +130,16 @@ struct EventLoop::Impl {
 };
 
 EventLoop::EventLoop() : impl_(std::make_unique<Impl>()) {
-  impl_->epoll_fd = ::epoll_create1(EPOLL_CLOEXEC);
-  impl_->wake_fd = ::eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
   epoll_event event{};
   event.events = EPOLLIN;
   event.data.u64 = 0;
-  if (impl_->epoll_fd < 0 || impl_->wake_fd < 0 ||
-      ::epoll_ctl(impl_->epoll_fd, EPOLL_CTL_ADD, impl_->wake_fd, &event) != 0) {
+  if (!impl_->epoll_fd || !impl_->wake_fd ||
+      ::epoll_ctl(impl_->epoll_fd.get(), EPOLL_CTL_ADD, impl_->wake_fd.get(), &event) != 0) {
     throw std::system_error(errno, std::generic_category(), "cannot make an epoll instance");
   }
 }
 
-EventLoop::~EventLoop() {
-  ::close(impl_->wake_fd);
-  ::close(impl_->epoll_fd);
-}
+EventLoop::~EventLoop() = default;
 
 Result<void> EventLoop::add(int fd, std::uint32_t events, std::function<void(std::uint32_t)> callback) {
   remove(fd);
@@ -151,7 +147,7 @@ Result<void> EventLoop::add(int fd, std::uint32_t events, std::function<void(std
   epoll_event event{};
   event.events = events;
   event.data.u64 = serial;
-  if (::epoll_ctl(impl_->epoll_fd, EPOLL_CTL_ADD, fd, &event) != 0) {
+  if (::epoll_ctl(impl_->epoll_fd.get(), EPOLL_CTL_ADD, fd, &event) != 0) {
     return fail(Errc::kInternal, fmt::format("cannot watch descriptor {}: {}", fd, std::strerror(errno)));
   }
   impl_->entries.emplace(serial, std::make_shared<Impl::Entry>(Impl::Entry{fd, std::move(callback)}));
@@ -165,13 +161,13 @@ void EventLoop::modify(int fd, std::uint32_t events) {
   epoll_event event{};
   event.events = events;
   event.data.u64 = it->second;
-  ::epoll_ctl(impl_->epoll_fd, EPOLL_CTL_MOD, fd, &event);
+  ::epoll_ctl(impl_->epoll_fd.get(), EPOLL_CTL_MOD, fd, &event);
 }
 
 void EventLoop::remove(int fd) {
   const auto it = impl_->serial_of.find(fd);
   if (it == impl_->serial_of.end()) return;
-  ::epoll_ctl(impl_->epoll_fd, EPOLL_CTL_DEL, fd, nullptr);
+  ::epoll_ctl(impl_->epoll_fd.get(), EPOLL_CTL_DEL, fd, nullptr);
   impl_->entries.erase(it->second);
   impl_->serial_of.erase(it);
 }
@@ -213,7 +209,7 @@ void EventLoop::run() {
     const int wait_ms = again ? 0 : impl_->timeout_ms();
     const bool is_long = wait_ms > AwakeClock::kStandstillMs / 4;
     will_wait(is_long ? wait_ms : 0);
-    const int n = ::epoll_wait(impl_->epoll_fd, events.data(), kEventsPerWait, wait_ms);
+    const int n = ::epoll_wait(impl_->epoll_fd.get(), events.data(), kEventsPerWait, wait_ms);
     if (is_long) will_wait(0);
     if (impl_->must_end && impl_->must_end()) break;
     for (int i = 0; i < n; ++i) impl_->dispatch(events[static_cast<std::size_t>(i)]);

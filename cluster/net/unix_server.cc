@@ -42,11 +42,10 @@ Result<void> clear_path(const std::string& path, const sockaddr_un& address) {
   struct stat st {};
   if (::lstat(path.c_str(), &st) != 0) return {};
   if (!S_ISSOCK(st.st_mode)) return refuse(path, "a file that is not a socket has this name; move it away");
-  const int fd = ::socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
-  if (fd < 0) return refuse(path, std::strerror(errno));
-  const int rc = ::connect(fd, reinterpret_cast<const sockaddr*>(&address), sizeof address);
+  const Descriptor probe(::socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0));
+  if (!probe) return refuse(path, std::strerror(errno));
+  const int rc = ::connect(probe.get(), reinterpret_cast<const sockaddr*>(&address), sizeof address);
   const int error = errno;
-  ::close(fd);
   if (rc == 0 || error == EAGAIN) {
     return refuse(path, "a running daemon listens there; stop it, or give this one another socket");
   }
@@ -58,21 +57,19 @@ Result<void> clear_path(const std::string& path, const sockaddr_un& address) {
   return {};
 }
 
-Result<int> listen_on(const std::string& path) {
+Result<Descriptor> listen_on(const std::string& path) {
   const auto usable = unix_address(path);
   if (!usable) return refuse(path, usable.error().text);
   const auto& address = *usable;
   if (auto clear = clear_path(path, address); !clear) return pass(std::move(clear));
-  const int fd = ::socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
-  if (fd < 0) return refuse(path, std::strerror(errno));
+  Descriptor out(::socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0));
+  if (!out) return refuse(path, std::strerror(errno));
   // Nobody can connect between bind and listen, so that the mode is right before the first who could.
-  if (::bind(fd, reinterpret_cast<const sockaddr*>(&address), sizeof address) != 0 ||
-      ::chmod(path.c_str(), kSocketMode) != 0 || ::listen(fd, kBacklog) != 0) {
-    const int error = errno;
-    ::close(fd);
-    return refuse(path, error == ENOENT ? "its directory does not exist" : std::strerror(error));
+  if (::bind(out.get(), reinterpret_cast<const sockaddr*>(&address), sizeof address) != 0 ||
+      ::chmod(path.c_str(), kSocketMode) != 0 || ::listen(out.get(), kBacklog) != 0) {
+    return refuse(path, errno == ENOENT ? "its directory does not exist" : std::strerror(errno));
   }
-  return fd;
+  return out;
 }
 
 }  // namespace
@@ -102,7 +99,7 @@ struct UnixServer::Impl {
   std::function<Hlc()> hlc;
   UnixServerLimits limits;
   UnixServerCounters counters;
-  int listen_fd = -1;
+  Descriptor listener;
   struct stat identity {};
   std::int64_t accept_again_ms = 0;
   std::uint64_t next_connection = 1;
@@ -121,9 +118,7 @@ struct UnixServer::Impl {
 
   ~Impl() {
     for (auto& [id, c] : connections) loop.remove(c->fd.get());
-    if (listen_fd < 0) return;
-    loop.remove(listen_fd);
-    ::close(listen_fd);
+    loop.remove(listener.get());
     struct stat now {};
     // Another daemon may have taken the name.
     if (::lstat(path.c_str(), &now) == 0 && now.st_ino == identity.st_ino && now.st_dev == identity.st_dev) {
@@ -145,18 +140,18 @@ struct UnixServer::Impl {
   }
 
   Result<void> watch_listener() {
-    return loop.add(listen_fd, EPOLLIN, [this](std::uint32_t) { accept_all(); });
+    return loop.add(listener.get(), EPOLLIN, [this](std::uint32_t) { accept_all(); });
   }
 
   void accept_all() {
     for (;;) {
-      const int fd = ::accept4(listen_fd, nullptr, nullptr, SOCK_CLOEXEC | SOCK_NONBLOCK);
+      const int fd = ::accept4(listener.get(), nullptr, nullptr, SOCK_CLOEXEC | SOCK_NONBLOCK);
       if (fd < 0) {
         if (errno == EINTR || errno == ECONNABORTED) continue;
         if (errno == EAGAIN) return;
         // The waiting connection stays readable: asking again at once would spin.
         spdlog::warn("{}: cannot accept a client: {}", path, std::strerror(errno));
-        loop.remove(listen_fd);
+        loop.remove(listener.get());
         accept_again_ms = awake_ms() + kLookAtSlowMs;
         return;
       }
@@ -406,7 +401,7 @@ Result<std::unique_ptr<UnixServer>> UnixServer::open(EventLoop& loop, std::strin
   auto fd = listen_on(path);
   if (!fd) return pass(std::move(fd));
   auto impl = std::make_unique<Impl>(loop, std::move(path), std::move(on_request), std::move(hlc), limits);
-  impl->listen_fd = *fd;
+  impl->listener = std::move(*fd);
   if (auto started = impl->start(); !started) return pass(std::move(started));
   return std::unique_ptr<UnixServer>(new UnixServer(std::move(impl)));
 }

@@ -14,6 +14,7 @@
 #include <string_view>
 
 #include "storage/base/bytes.h"
+#include "storage/base/descriptor.h"
 #include "storage/base/whole_file.h"
 
 namespace kinfs::daemon {
@@ -33,8 +34,8 @@ std::optional<Bytes> key_after(std::string_view text, std::string_view word) {
 }  // namespace
 
 Result<cluster::KeyPair> read_key_file(const std::string& path) {
-  const int fd = ::open(path.c_str(), O_RDONLY | O_CLOEXEC | O_NONBLOCK);
-  if (fd < 0) {
+  const Descriptor file(::open(path.c_str(), O_RDONLY | O_CLOEXEC | O_NONBLOCK));
+  if (!file) {
     if (errno == ENOENT) {
       return fail(Errc::kNotFound,
                   fmt::format("there is no key file {}; make one with: kinfsd --make-key {}", path, path));
@@ -43,10 +44,9 @@ Result<cluster::KeyPair> read_key_file(const std::string& path) {
   }
   struct stat st {};
   std::array<char, 4096> buffer{};
-  const bool known = ::fstat(fd, &st) == 0;
-  const auto n = known && S_ISREG(st.st_mode) ? ::read(fd, buffer.data(), buffer.size()) : -1;
-  ::close(fd);
-  if (!known || !S_ISREG(st.st_mode) || n < 0) {
+  const bool is_file = ::fstat(file.get(), &st) == 0 && S_ISREG(st.st_mode);
+  const auto n = is_file ? ::read(file.get(), buffer.data(), buffer.size()) : -1;
+  if (n < 0) {
     return fail(Errc::kRefused, fmt::format("the key file {} is not a file that can be read", path));
   }
   if ((st.st_mode & 077) != 0) {

@@ -15,28 +15,25 @@
 #include <cstring>
 
 #include "fs/mount/mount_table.h"
+#include "storage/base/descriptor.h"
 
 namespace kinfs::fs {
 namespace {
 
 /// Opens the kernel's directory of FUSE connections. Containers seldom mount it; root gets an instance without a path.
 int open_connections() {
-  const int context = ::fsopen("fusectl", FSOPEN_CLOEXEC);
-  const bool is_made = context >= 0 && ::fsconfig(context, FSCONFIG_CMD_CREATE, nullptr, nullptr, 0) == 0;
-  const int own = is_made ? ::fsmount(context, FSMOUNT_CLOEXEC, 0) : -1;
-  if (context >= 0) ::close(context);
+  const Descriptor context(::fsopen("fusectl", FSOPEN_CLOEXEC));
+  const bool is_made = context && ::fsconfig(context.get(), FSCONFIG_CMD_CREATE, nullptr, nullptr, 0) == 0;
+  const int own = is_made ? ::fsmount(context.get(), FSMOUNT_CLOEXEC, 0) : -1;
   return own >= 0 ? own : ::open("/sys/fs/fuse/connections", O_PATH | O_CLOEXEC);
 }
 
 void abort_connection(const std::string& device) {
-  const int connections = open_connections();
-  if (connections < 0) return;
+  const Descriptor connections(open_connections());
+  if (!connections) return;
   const auto minor = device.substr(device.find(':') + 1);
-  if (const int abort = ::openat(connections, (minor + "/abort").c_str(), O_WRONLY | O_CLOEXEC); abort >= 0) {
-    (void)!::write(abort, "1", 1);
-    ::close(abort);
-  }
-  ::close(connections);
+  const Descriptor file(::openat(connections.get(), (minor + "/abort").c_str(), O_WRONLY | O_CLOEXEC));
+  if (file) (void)!::write(file.get(), "1", 1);
 }
 
 }  // namespace
@@ -66,17 +63,14 @@ void unmount_now(const std::string& directory, const std::string& device) {
 }
 
 void forget_unused_files(const std::string& directory, const std::string& device) {
-  const int top = ::open(directory.c_str(), O_PATH | O_CLOEXEC);
-  if (top < 0) return;
+  const Descriptor top(::open(directory.c_str(), O_PATH | O_CLOEXEC));
+  if (!top) return;
   struct statx st {};
-  const bool is_ours = ::statx(top, "", AT_EMPTY_PATH | AT_STATX_DONT_SYNC, 0, &st) == 0 &&
+  const bool is_ours = ::statx(top.get(), "", AT_EMPTY_PATH | AT_STATX_DONT_SYNC, 0, &st) == 0 &&
                        std::to_string(st.stx_dev_major) + ':' + std::to_string(st.stx_dev_minor) == device;
   // Linux does it in each remount, also in one that changes nothing.
-  if (const int context = is_ours ? ::fspick(top, "", FSPICK_EMPTY_PATH | FSPICK_CLOEXEC) : -1; context >= 0) {
-    ::fsconfig(context, FSCONFIG_CMD_RECONFIGURE, nullptr, nullptr, 0);
-    ::close(context);
-  }
-  ::close(top);
+  const Descriptor context(is_ours ? ::fspick(top.get(), "", FSPICK_EMPTY_PATH | FSPICK_CLOEXEC) : -1);
+  if (context) ::fsconfig(context.get(), FSCONFIG_CMD_RECONFIGURE, nullptr, nullptr, 0);
 }
 
 bool kernel_renews_listings() {

@@ -13,6 +13,8 @@
 #include <cstring>
 #include <fstream>
 
+#include "storage/base/descriptor.h"
+
 namespace kinfs::fs {
 namespace {
 
@@ -21,11 +23,9 @@ bool may_listen_later(const std::string& path) {
   address.sun_family = AF_UNIX;
   if (path.size() >= sizeof address.sun_path) return false;
   path.copy(address.sun_path, path.size());
-  const int fd = ::socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
-  if (fd < 0) return false;
-  const int error = ::connect(fd, reinterpret_cast<const sockaddr*>(&address), sizeof address) == 0 ? 0 : errno;
-  ::close(fd);
-  return error == ENOENT || error == ECONNREFUSED;
+  const Descriptor probe(::socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0));
+  if (!probe || ::connect(probe.get(), reinterpret_cast<const sockaddr*>(&address), sizeof address) == 0) return false;
+  return errno == ENOENT || errno == ECONNREFUSED;
 }
 
 }  // namespace
@@ -39,13 +39,11 @@ bool is_run_by_mount() {
 Result<void> enter_mount_namespace(const std::string& name) {
   const bool is_number = name.find_first_not_of("0123456789") == std::string::npos;
   const auto path = is_number ? fmt::format("/proc/{}/ns/mnt", name) : name;
-  const int fd = ::open(path.c_str(), O_RDONLY | O_CLOEXEC | O_NONBLOCK);
-  const int error = fd >= 0 && ::setns(fd, CLONE_NEWNS) == 0 ? 0 : errno;
-  if (fd >= 0) ::close(fd);
-  if (error == 0) return {};
+  const Descriptor file(::open(path.c_str(), O_RDONLY | O_CLOEXEC | O_NONBLOCK));
+  if (file && ::setns(file.get(), CLONE_NEWNS) == 0) return {};
   return fail(Errc::kRefused, fmt::format("cannot enter the mount namespace {}: {}; -N takes the number of a process, "
                                           "or a file such as /proc/1/ns/mnt",
-                                          name, std::strerror(error)));
+                                          name, std::strerror(errno)));
 }
 
 void wait_for_socket(const std::string& path, std::uint32_t seconds) {

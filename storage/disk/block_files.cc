@@ -233,11 +233,9 @@ Result<std::shared_ptr<Descriptor>> BlockFiles::start_segment(std::uint32_t segm
   if (const int error = write_fully(fd, kHeader, 0); error != 0) return file_error("cannot write", path, error);
   // Sync the file before its name: else a power cut may leave a header of zeros, which would be refused.
   if (::fdatasync(fd) != 0) return file_error("cannot sync", path, errno);
-  const int dir = ::open(directory_.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-  if (dir < 0) return file_error("cannot open", directory_, errno);
-  const int synced = ::fsync(dir) == 0 ? 0 : errno;
-  ::close(dir);
-  if (synced != 0) return file_error("cannot sync", directory_, synced);
+  const Descriptor folder(::open(directory_.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC));
+  if (!folder) return file_error("cannot open", directory_, errno);
+  if (::fsync(folder.get()) != 0) return file_error("cannot sync", directory_, errno);
   const std::lock_guard lock(mutex_);
   current_ = segment;
   sizes_[segment] = kHeader.size();

@@ -14,6 +14,9 @@
 #include <iterator>
 #include <system_error>
 
+#include "storage/base/descriptor.h"
+#include "storage/base/whole_file.h"
+
 namespace kinfs {
 namespace {
 
@@ -22,8 +25,6 @@ namespace stdfs = std::filesystem;
 std::string file_in(const std::string& path) { return path + "/DAMAGED"; }
 std::string cut_file(const std::string& path) { return path + "/LOG.cut"; }
 stdfs::path log_folder(const std::string& path) { return path + "/db.damaged/logs"; }
-
-bool is_there(const std::string& path) { return ::access(path.c_str(), F_OK) == 0; }
 
 /// Gives the file a second name, or copies it. A log is never written to again once its database is opened.
 bool link_or_copy(const stdfs::path& from, const stdfs::path& to) {
@@ -36,11 +37,10 @@ bool link_or_copy(const stdfs::path& from, const stdfs::path& to) {
 }  // namespace
 
 void note_damage(const std::string& path, std::string_view what) {
-  const int fd = ::open(file_in(path).c_str(), O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
-  if (fd < 0) return;  // the file exists, or cannot be made: then the damage is found again
+  const Descriptor file(::open(file_in(path).c_str(), O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600));
+  if (!file) return;  // the file exists, or cannot be made: then the damage is found again
   // The text need not be synced or complete: the file's existence is enough.
-  (void)!::write(fd, what.data(), what.size());
-  ::close(fd);
+  (void)!::write(file.get(), what.data(), what.size());
 }
 
 std::string noted_damage(const std::string& path) {
@@ -77,11 +77,11 @@ Result<void> replace_database(const std::string& path) {
   const auto failed = [&](const char* what) {
     return fail(Errc::kIo, fmt::format("cannot {} {}: {}", what, made, std::strerror(errno)));
   };
-  const int fd = ::open(path.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-  if (fd < 0) return failed("sync");
+  const Descriptor folder(::open(path.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC));
+  if (!folder) return failed("sync");
   // Of the old one's manifest; without it the new one's counts.
   ::unlink((path + "/MARK").c_str());
-  const bool synced = ::fsync(fd) == 0;
+  const bool synced = ::fsync(folder.get()) == 0;
   // Exchange the two in one step, so that a database always exists. If the file system cannot do that,
   // finish_replacing() may have to complete the change.
   const bool exchanged = synced && ::renameat2(AT_FDCWD, made.c_str(), AT_FDCWD, old.c_str(), RENAME_EXCHANGE) == 0;
@@ -89,23 +89,18 @@ Result<void> replace_database(const std::string& path) {
                          ? ::rename(made.c_str(), damaged.c_str()) == 0
                          : synced && (errno == EINVAL || errno == ENOSYS) &&
                                ::rename(old.c_str(), damaged.c_str()) == 0 && ::rename(made.c_str(), old.c_str()) == 0;
-  if (!moved || ::fsync(fd) != 0) {
-    auto error = failed("put into its place");
-    ::close(fd);
-    return error;
-  }
+  if (!moved || ::fsync(folder.get()) != 0) return failed("put into its place");
   forget_damage(path);
-  ::close(fd);
   return {};
 }
 
 void finish_replacing(const std::string& path) {
   const std::string old = path + "/db";
-  if (is_there(old) || !has_damaged_database(path)) return;
+  if (path_exists(old) || !has_damaged_database(path)) return;
   if (::rename((old + ".new").c_str(), old.c_str()) == 0) forget_damage(path);
 }
 
-bool has_damaged_database(const std::string& path) { return is_there(path + "/db.damaged"); }
+bool has_damaged_database(const std::string& path) { return path_exists(path + "/db.damaged"); }
 
 Result<std::string> keep_damaged_database(const std::string& path) {
   const std::string damaged = path + "/db.damaged";
@@ -152,11 +147,8 @@ bool keep_damaged_log(const std::string& path) {
     if (it->path().extension() != ".log") continue;
     if (!link_or_copy(it->path(), log_folder(path) / it->path().filename())) return forget_damaged_log(path), false;
   }
-  const int fd = error ? -1 : ::open(cut_file(path).c_str(), O_WRONLY | O_CREAT | O_CLOEXEC, 0600);
-  const int folder = ::open(path.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-  const bool noted = fd >= 0 && folder >= 0 && ::fsync(fd) == 0 && ::fsync(folder) == 0;
-  if (fd >= 0) ::close(fd);
-  if (folder >= 0) ::close(folder);
+  const Descriptor file(error ? -1 : ::open(cut_file(path).c_str(), O_WRONLY | O_CREAT | O_CLOEXEC, 0600));
+  const bool noted = file && ::fsync(file.get()) == 0 && sync_folder_of(cut_file(path)).has_value();
   if (!noted) forget_damaged_log(path);
   return noted;
 }
@@ -168,8 +160,8 @@ void forget_damaged_log(const std::string& path) {
   forget_cut_log(path);
 }
 
-bool has_damaged_log(const std::string& path) { return is_there(log_folder(path).native()); }
-bool has_cut_log(const std::string& path) { return is_there(cut_file(path)); }
+bool has_damaged_log(const std::string& path) { return path_exists(log_folder(path).native()); }
+bool has_cut_log(const std::string& path) { return path_exists(cut_file(path)); }
 void forget_cut_log(const std::string& path) { ::unlink(cut_file(path).c_str()); }
 
 void drop_damaged_database(const std::string& path) {

@@ -14,6 +14,7 @@
 #include <system_error>
 #include <utility>
 
+#include "storage/base/whole_file.h"
 #include "storage/model/format.h"
 
 namespace kinfs {
@@ -41,31 +42,22 @@ tl::unexpected<Error> errno_error(std::string_view what, const std::string& path
 }
 
 Result<void> sync_directory(const std::string& path) {
-  const int fd = ::open(path.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-  if (fd < 0) return errno_error("cannot open", path, errno);
-  const int error = ::fsync(fd) == 0 ? 0 : errno;
-  ::close(fd);
-  if (error != 0) return errno_error("cannot sync", path, error);
+  const Descriptor folder(::open(path.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC));
+  if (!folder) return errno_error("cannot open", path, errno);
+  if (::fsync(folder.get()) != 0) return errno_error("cannot sync", path, errno);
   return {};
 }
 
 Result<void> write_file_synced(const std::string& path, std::string_view text, int flags = O_CREAT | O_TRUNC) {
-  const int fd = ::open(path.c_str(), O_WRONLY | O_CLOEXEC | flags, 0600);
-  if (fd < 0) return errno_error("cannot create", path, errno);
-  const ssize_t n = ::write(fd, text.data(), text.size());
-  int error = n < 0 ? errno : (static_cast<std::size_t>(n) < text.size() ? ENOSPC : 0);
-  if (error == 0 && ::fsync(fd) != 0) error = errno;
-  ::close(fd);
-  if (error != 0) return errno_error("cannot write", path, error);
+  const Descriptor file(::open(path.c_str(), O_WRONLY | O_CLOEXEC | flags, 0600));
+  if (!file) return errno_error("cannot create", path, errno);
+  const ssize_t n = ::write(file.get(), text.data(), text.size());
+  if (n < std::ssize(text)) return errno_error("cannot write", path, n < 0 ? errno : ENOSPC);
+  if (::fsync(file.get()) != 0) return errno_error("cannot write", path, errno);
   return {};
 }
 
 std::string format_line() { return fmt::format("{}{}\n", kFormatPrefix, kFormatNumber); }
-
-bool exists(const std::string& path) {
-  std::error_code ignored;
-  return stdfs::exists(path, ignored);
-}
 
 }  // namespace
 
@@ -75,8 +67,8 @@ Result<void> allow_founding(const std::string& path) {
 }
 
 Result<std::string> foreign_entry(const std::string& path) {
-  const bool ours = exists(path + std::string(kFormatFile)) || exists(path + std::string(kCreatingFile));
-  if (ours || !exists(path)) return std::string();
+  const bool ours = path_exists(path + std::string(kFormatFile)) || path_exists(path + std::string(kCreatingFile));
+  if (ours || !path_exists(path)) return std::string();
   std::error_code error;
   for (stdfs::directory_iterator it(path, error), end; !error && it != end; it.increment(error)) {
     const std::string name = it->path().filename().native();
@@ -99,7 +91,7 @@ Result<DataDirectory> DataDirectory::claim(const std::string& path) {
     ::chmod(path.c_str(), 0700);
   }
   DataDirectory directory(path);
-  if (!exists(path + std::string(kFormatFile)) && !exists(path + std::string(kCreatingFile))) {
+  if (!path_exists(path + std::string(kFormatFile)) && !path_exists(path + std::string(kCreatingFile))) {
     auto entry = foreign_entry(path);
     if (!entry) return pass(std::move(entry));
     if (!entry->empty()) {
@@ -162,7 +154,7 @@ Result<std::uint32_t> stored_format(const std::string& directory) {
 }
 
 Result<void> DataDirectory::check_format() {
-  fresh_ = !exists(path_ + std::string(kFormatFile));
+  fresh_ = !path_exists(path_ + std::string(kFormatFile));
   if (fresh_) return {};
   const auto format = stored_format(path_);
   if (!format) return tl::unexpected(format.error());

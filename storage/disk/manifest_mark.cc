@@ -14,6 +14,7 @@
 #include <system_error>
 
 #include "storage/base/bytes.h"
+#include "storage/base/descriptor.h"
 #include "storage/disk/damage.h"
 #include "storage/disk/data_directory.h"
 
@@ -49,11 +50,8 @@ std::optional<Mark> look(const std::string& database) {
 }
 
 bool flushed(const std::string& path) {
-  const int fd = ::open(path.c_str(), O_RDONLY | O_CLOEXEC);
-  if (fd < 0) return false;
-  const bool done = ::fsync(fd) == 0;
-  ::close(fd);
-  return done;
+  const Descriptor file(::open(path.c_str(), O_RDONLY | O_CLOEXEC));
+  return file && ::fsync(file.get()) == 0;
 }
 
 /// Returns the hash of the first `size` bytes; empty if they cannot be read.
@@ -111,11 +109,9 @@ void ManifestMark::renew() {
   if (digest.empty()) return;
   const std::string line =
       fmt::format("kinfs mark 1 {:020} {:020} {:020} {}\n", mark->manifest, mark->size, mark->log, digest);
-  const int fd = ::open(mark_.c_str(), O_WRONLY | O_CREAT | O_CLOEXEC, 0600);
-  if (fd < 0) return;
+  const Descriptor file(::open(mark_.c_str(), O_WRONLY | O_CREAT | O_CLOEXEC, 0600));
   // The line always has the same length, so that one write replaces it.
-  if (::pwrite(fd, line.data(), line.size(), 0) != static_cast<ssize_t>(line.size())) ::unlink(mark_.c_str());
-  ::close(fd);
+  if (file && ::pwrite(file.get(), line.data(), line.size(), 0) != std::ssize(line)) ::unlink(mark_.c_str());
 }
 
 }  // namespace kinfs

@@ -17,6 +17,7 @@
 #include "daemon/cli/common/process.h"
 #include "fs/control/channel.h"
 #include "fs/mount/mount_note.h"
+#include "storage/base/descriptor.h"
 #include "storage/base/user_paths.h"
 
 namespace kinfs::daemon {
@@ -87,16 +88,14 @@ std::optional<std::string> usual_mount(const std::string& socket_option) {
 }
 
 Result<settle::Answer> call_mount_at(const std::string& directory, const settle::Request& request) {
-  const int fd = ::open(directory.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-  if (const int error = errno; fd < 0) {
+  const Descriptor folder(::open(directory.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC));
+  if (const int error = errno; !folder) {
     return fail(error == ENOENT                       ? Errc::kNotFound
                 : error == EACCES || error == ENOTDIR ? Errc::kRefused
                                                       : Errc::kUnavailable,
                 fmt::format("cannot open {}: {}", printable(directory), std::strerror(error)));
   }
-  auto answer = fs::call_mount(fd, request);
-  ::close(fd);
-  return answer;
+  return fs::call_mount(folder.get(), request);
 }
 
 void complain(const std::string& words) { fmt::print(stderr, "kinfs: {}\n", words); }
