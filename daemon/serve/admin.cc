@@ -28,8 +28,8 @@ constexpr std::int64_t kSettleMs = 2500;          // longer than it takes to sus
 std::string text_of(const Json& json) { return json.dump(-1, ' ', false, Json::error_handler_t::replace); }
 
 template <class T>
-bool parse_number(const std::string& text, T& out, int base = 10) {
-  const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), out, base);
+bool parse_number(const std::string& text, T& out) {
+  const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), out);
   return error == std::errc() && end == text.data() + text.size() && !text.empty();
 }
 
@@ -166,17 +166,11 @@ Result<std::string> Admin::ring(const std::vector<std::string>& arguments) const
   auto out = json_of(ring_of(node_));
   if (arguments.empty()) return text_of(out);
   std::uint32_t volume = 0;
-  Bytes key;
-  bool good = arguments.size() == 2 && parse_number(arguments[0], volume) && arguments[1].size() % 2 == 0;
-  for (std::size_t i = 0; good && i < arguments[1].size(); i += 2) {
-    unsigned byte = 0;
-    good = parse_number(arguments[1].substr(i, 2), byte, 16);
-    key.push_back(static_cast<char>(byte));
-  }
-  if (!good) return fail(Errc::kInvalid, "ring takes the number of a volume and a key in hexadecimal");
-  const auto partition = partition_of(VolumeId{volume}, key);
+  const auto key = arguments.size() == 2 && parse_number(arguments[0], volume) ? from_hex(arguments[1]) : std::nullopt;
+  if (!key) return fail(Errc::kInvalid, "ring takes the number of a volume and a key in hexadecimal");
+  const auto partition = partition_of(VolumeId{volume}, *key);
   Json owners = Json::array();
-  for (const auto node : node_.owners(shard_of(VolumeId{volume}, key))) owners.push_back(name_of(node));
+  for (const auto node : node_.owners(shard_of(VolumeId{volume}, *key))) owners.push_back(name_of(node));
   out["key"] = {{"volume", volume}, {"partition", partition}, {"owners", std::move(owners)}};
   return text_of(out);
 }

@@ -60,8 +60,7 @@ class Reader {
   std::string text() {
     const auto size = take(2);
     if (!good_) return {};
-    return std::string(
-        take(static_cast<std::size_t>(static_cast<unsigned char>(size[0]) << 8 | static_cast<unsigned char>(size[1]))));
+    return std::string(take(read_be16(size)));
   }
   ByteView rest() const { return left_; }
   bool at_end() const { return left_.empty(); }

@@ -8,6 +8,7 @@
 #include <sstream>
 
 #include "fs/format/tops.h"
+#include "storage/base/bytes.h"
 #include "storage/base/user_paths.h"
 #include "storage/base/whole_file.h"
 
@@ -61,8 +62,7 @@ std::vector<std::string> kept_ids_prefixes(const std::string& socket) {
 std::vector<std::string> id_options_in(const std::vector<std::string>& lists) {
   std::vector<std::string> out;
   for (const auto& list : lists) {
-    std::istringstream words(list);
-    for (std::string word; std::getline(words, word, ',');) {
+    for (const auto& word : split_at(list, ',')) {
       if (IdMap::is_option(word.substr(0, word.find('=')))) out.push_back(word);
     }
   }

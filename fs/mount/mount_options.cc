@@ -7,9 +7,9 @@
 #include <array>
 #include <charconv>
 #include <climits>
-#include <sstream>
 
 #include "fs/mount/mount_helper.h"
+#include "storage/base/bytes.h"
 #include "storage/base/user_paths.h"
 
 namespace kinfs::fs {
@@ -106,9 +106,7 @@ std::optional<Refusal> take_option(const std::string& word, Options& out) {
 }
 
 std::optional<Refusal> take_options(const std::string& list, Options& out) {
-  std::istringstream words(list);
-  for (std::string word; std::getline(words, word, ',');) {
-    if (word.empty()) continue;
+  for (const auto& word : split_at(list, ',')) {
     if (auto refusal = take_option(word, out)) return refusal;
   }
   return std::nullopt;

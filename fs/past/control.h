@@ -2,8 +2,6 @@
 // (fs/control/channel.h), and one extended attribute that is in no listing.
 #pragma once
 
-#include <sstream>
-
 #include "fs/format/fields.h"
 #include "fs/past/records.h"
 #include "fs/settle/settle.pb.h"
@@ -34,14 +32,7 @@ struct VersionNote {
 /// Fails with kInvalid.
 Result<void> check_snapshot_name(const std::string& name);
 
-inline std::vector<std::string> names_in_path(const std::string& path) {
-  std::vector<std::string> out;
-  std::istringstream names(path);
-  for (std::string name; std::getline(names, name, '/');) {
-    if (!name.empty()) out.push_back(name);
-  }
-  return out;
-}
+inline std::vector<std::string> names_in_path(const std::string& path) { return split_at(path, '/'); }
 
 /// Either may be empty.
 inline std::string joined_path(const std::string& folder, const std::string& name) {

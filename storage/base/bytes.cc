@@ -4,6 +4,7 @@
 #define CRYPTOPP_ENABLE_NAMESPACE_WEAK 1
 #include <cryptopp/md5.h>
 
+#include <algorithm>
 #include <charconv>
 
 namespace kinfs {
@@ -16,6 +17,12 @@ void append_be(Bytes& out, Unsigned v) {
   char be[sizeof v];
   for (std::size_t i = 0; i < sizeof v; ++i) be[i] = static_cast<char>(v >> (8 * (sizeof v - 1 - i)));
   out.append(be, sizeof v);
+}
+
+std::uint64_t read_be(ByteView in, std::size_t at, std::size_t size) {
+  std::uint64_t v = 0;
+  for (std::size_t i = 0; i < size; ++i) v = v << 8 | static_cast<unsigned char>(in[at + i]);
+  return v;
 }
 
 }  // namespace
@@ -51,15 +58,22 @@ std::optional<Bytes> from_hex(std::string_view hex) {
   return out;
 }
 
+std::vector<std::string> split_at(std::string_view text, char separator) {
+  std::vector<std::string> out;
+  for (std::size_t at = 0, end = 0; at < text.size(); at = end + 1) {
+    end = std::min(text.find(separator, at), text.size());
+    if (end != at) out.emplace_back(text.substr(at, end - at));
+  }
+  return out;
+}
+
 void append_be16(Bytes& out, std::uint16_t v) { append_be(out, v); }
 void append_be32(Bytes& out, std::uint32_t v) { append_be(out, v); }
 void append_be64(Bytes& out, std::uint64_t v) { append_be(out, v); }
 
-std::uint64_t read_be64(ByteView in, std::size_t at) {
-  std::uint64_t v = 0;
-  for (std::size_t i = 0; i < 8; ++i) v = v << 8 | static_cast<unsigned char>(in[at + i]);
-  return v;
-}
+std::uint16_t read_be16(ByteView in, std::size_t at) { return static_cast<std::uint16_t>(read_be(in, at, 2)); }
+std::uint32_t read_be32(ByteView in, std::size_t at) { return static_cast<std::uint32_t>(read_be(in, at, 4)); }
+std::uint64_t read_be64(ByteView in, std::size_t at) { return read_be(in, at, 8); }
 
 CanonicalWriter& CanonicalWriter::u64(std::uint64_t v) {
   append_be64(out_, v);

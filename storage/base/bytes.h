@@ -10,6 +10,7 @@
 #include <optional>
 #include <string>
 #include <string_view>
+#include <vector>
 
 namespace kinfs {
 
@@ -38,11 +39,16 @@ std::string to_hex(ByteView bytes);
 /// Takes digits in either case; returns nullopt when `hex` is no hexadecimal string.
 std::optional<Bytes> from_hex(std::string_view hex);
 
+/// Returns the parts of `text` between the separators, without the empty ones.
+std::vector<std::string> split_at(std::string_view text, char separator);
+
 /// Big-endian, so that bytes compare as the numbers do.
 void append_be16(Bytes& out, std::uint16_t v);
 void append_be32(Bytes& out, std::uint32_t v);
 void append_be64(Bytes& out, std::uint64_t v);
-/// Reads 8 bytes at `at`, which `in` must have.
+/// Read 2, 4 or 8 bytes at `at`, which `in` must have.
+std::uint16_t read_be16(ByteView in, std::size_t at = 0);
+std::uint32_t read_be32(ByteView in, std::size_t at = 0);
 std::uint64_t read_be64(ByteView in, std::size_t at = 0);
 
 /// Writes values so that no two different sequences of calls give the same bytes: integers are 8 bytes

@@ -10,10 +10,6 @@ namespace {
 constexpr std::size_t kKeyBytes = 4;
 constexpr std::size_t kValueBytes = 8 + sizeof(Digest128);
 
-std::uint16_t read_be16(ByteView in, std::size_t at) {
-  return static_cast<std::uint16_t>(static_cast<std::uint8_t>(in[at]) << 8 | static_cast<std::uint8_t>(in[at + 1]));
-}
-
 std::size_t index_of(ItemKind kind, std::uint16_t partition) {
   if (is_key_shard(partition)) return partition;
   return std::size_t{partition} * 2 + (kind == ItemKind::kBlock ? 1 : 0);

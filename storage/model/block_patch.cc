@@ -9,12 +9,6 @@ constexpr std::size_t kPatchHeadBytes = sizeof(Digest256) + 4;
 constexpr std::size_t kEditHeadBytes = 8;
 constexpr std::size_t kSmallPatchBytes = 256;  // pays even for a small block: the store has one file less to sync
 
-std::uint32_t patch_number(ByteView bytes, std::size_t at) {
-  std::uint32_t out = 0;
-  for (const char c : bytes.substr(at, 4)) out = out << 8 | static_cast<unsigned char>(c);
-  return out;
-}
-
 /// Whether the block has at most `length` bytes from `at` on as the base has them, which goes on with zeros.
 bool is_unchanged(ByteView base, ByteView block, std::size_t at, std::size_t length) {
   const auto now = block.substr(at, length);
@@ -48,12 +42,12 @@ Result<BlockPatch> BlockPatch::parse(ByteView bytes) {
   if (bytes.size() < kPatchHeadBytes) return corrupt("the patch of a block names no base");
   BlockPatch out;
   std::copy_n(bytes.begin(), out.base_.size(), out.base_.begin());
-  out.size_ = patch_number(bytes, out.base_.size());
+  out.size_ = read_be32(bytes, out.base_.size());
   out.edits_ = bytes.substr(kPatchHeadBytes);
   if (out.size_ > kMaxBlockBytes) return corrupt("a patch describes a block that is over the limit");
   for (auto rest = out.edits_; !rest.empty();) {
     if (rest.size() < kEditHeadBytes) return corrupt("the patch of a block is cut short");
-    const std::uint64_t offset = patch_number(rest, 0), length = patch_number(rest, 4);
+    const std::uint64_t offset = read_be32(rest, 0), length = read_be32(rest, 4);
     if (length > rest.size() - kEditHeadBytes) return corrupt("the patch of a block is cut short");
     if (offset + length > out.size_) return corrupt("a patch writes beyond the end of its block");
     rest.remove_prefix(kEditHeadBytes + length);
@@ -64,7 +58,7 @@ Result<BlockPatch> BlockPatch::parse(ByteView bytes) {
 std::vector<BlockRange> BlockPatch::edits() const {
   std::vector<BlockRange> out;
   for (auto rest = edits_; !rest.empty(); rest.remove_prefix(kEditHeadBytes + out.back().length))
-    out.push_back({patch_number(rest, 0), patch_number(rest, 4)});
+    out.push_back({read_be32(rest, 0), read_be32(rest, 4)});
   return out;
 }
 
@@ -72,7 +66,7 @@ void BlockPatch::apply(Bytes& bytes, BlockRange range) const {
   range = range.within(size_);
   bytes.resize(range.length);
   for (auto rest = edits_; !rest.empty();) {
-    const auto offset = patch_number(rest, 0), length = patch_number(rest, 4);
+    const auto offset = read_be32(rest, 0), length = read_be32(rest, 4);
     const auto from = std::max(offset, range.offset), to = std::min(offset + length, range.offset + range.length);
     if (from < to) rest.copy(bytes.data() + (from - range.offset), to - from, kEditHeadBytes + (from - offset));
     rest.remove_prefix(kEditHeadBytes + length);

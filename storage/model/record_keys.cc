@@ -33,12 +33,6 @@ Result<Bytes> take_escaped(ByteView& in) {
   return corrupt("a stored key is cut or not escaped as keys are");
 }
 
-std::uint32_t read_be(ByteView in, std::size_t at, std::size_t size) {
-  std::uint32_t v = 0;
-  for (std::size_t i = 0; i < size; ++i) v = v << 8 | static_cast<unsigned char>(in[at + i]);
-  return v;
-}
-
 constexpr std::size_t kPlaceBytes = 2 + 4;  // partition and volume
 
 }  // namespace
@@ -65,8 +59,8 @@ Bytes row_key_bytes(const RowKey& key) { return row_key_prefix(key.volume, key.p
 Result<RowKey> parse_row_key(ByteView bytes) {
   if (bytes.size() < kPlaceBytes) return corrupt("a stored row key is cut");
   RowKey key;
-  const std::uint32_t partition = read_be(bytes, 0, 2);
-  key.volume = VolumeId{read_be(bytes, 2, 4)};
+  const std::uint32_t partition = read_be16(bytes);
+  key.volume = VolumeId{read_be32(bytes, 2)};
   bytes.remove_prefix(kPlaceBytes);
   auto partition_key = take_escaped(bytes);
   if (!partition_key) return pass(std::move(partition_key));
@@ -114,8 +108,8 @@ Bytes block_key_bytes(const BlockKey& key) {
 Result<BlockKey> parse_block_key(ByteView bytes) {
   if (bytes.size() < kPlaceBytes) return corrupt("a stored block key is cut");
   BlockKey key;
-  const std::uint32_t partition = read_be(bytes, 0, 2);
-  key.volume = VolumeId{read_be(bytes, 2, 4)};
+  const std::uint32_t partition = read_be16(bytes);
+  key.volume = VolumeId{read_be32(bytes, 2)};
   bytes.remove_prefix(kPlaceBytes);
   auto file_id = take_escaped(bytes);
   if (!file_id) return pass(std::move(file_id));
@@ -138,7 +132,7 @@ Bytes tree_ref_prefix(VolumeId volume, ByteView file_id) {
 
 Result<VolumeId> volume_of_tree_ref(ByteView key) {
   if (key.size() < 4) return corrupt("the key of a reference to blocks is cut");
-  return VolumeId{read_be(key, 0, 4)};
+  return VolumeId{read_be32(key)};
 }
 
 Bytes hint_order_key(HintKind kind, NodeId target, std::uint64_t sequence) {

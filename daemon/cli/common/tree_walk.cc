@@ -75,14 +75,7 @@ Result<WalkStart> start_of_walk(const WalkOptions& options) {
 }
 
 Result<void> TreeWalk::from(const WalkStart& start) {
-  const auto& path = start.path;
-  std::vector<std::string> names;
-  for (std::size_t at = start.top.size(); at < path.size();) {
-    const auto begin = path.find_first_not_of('/', at);
-    if (begin == std::string::npos) break;
-    at = std::min(path.find('/', begin), path.size());
-    names.push_back(path.substr(begin, at - begin));
-  }
+  const auto names = split_at(start.path.substr(std::min(start.top.size(), start.path.size())), '/');
   auto directory = fs::top_of(start.volume);
   auto so_far = start.top;
   if (names.empty()) return tree(directory, so_far);

@@ -1,7 +1,6 @@
 #include "daemon/host/tree/folder_trail.h"
 
 #include <algorithm>
-#include <sstream>
 
 #include "fs/format/keys.h"
 #include "fs/format/place.h"
@@ -11,14 +10,7 @@
 namespace kinfs::daemon {
 namespace {
 
-std::vector<std::string> names_of_path(const std::string& path) {
-  std::vector<std::string> out;
-  std::istringstream names(fs::split_volume(path).below);
-  for (std::string name; std::getline(names, name, '/');) {
-    if (!name.empty()) out.push_back(name);
-  }
-  return out;
-}
+std::vector<std::string> names_of_path(const std::string& path) { return split_at(fs::split_volume(path).below, '/'); }
 
 fs::DirectoryPlace stored_place(const Reader& store, const fs::DirectoryId& id) {
   return fs::merge_places(store.get({kVolumeHome, fs::partition_key(id), fs::place_key()}).value_or(Row{}));

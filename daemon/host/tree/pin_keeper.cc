@@ -1,7 +1,6 @@
 #include "daemon/host/tree/pin_keeper.h"
 
 #include <algorithm>
-#include <sstream>
 
 #include "daemon/base/status.h"
 #include "fs/format/keys.h"
@@ -132,9 +131,7 @@ bool PinKeeper::find(const std::string& path) {
   std::vector<fs::Shown> found(1);
   found.front().entry.type = fs::FileType::kDirectory;
   found.front().entry.directory_id = fs::top_of(place.volume);
-  std::istringstream names(place.below);
-  for (std::string name; std::getline(names, name, '/');) {
-    if (name.empty()) continue;
+  for (const auto& name : split_at(place.below, '/')) {
     std::vector<std::string> rows{name};
     if (const auto sibling = fs::parse_sibling_name(name)) rows.push_back(sibling->plain_name);
     for (const auto& above : std::exchange(found, {})) {

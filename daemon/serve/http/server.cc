@@ -8,7 +8,6 @@
 #include <sys/resource.h>
 #include <sys/socket.h>
 #include <algorithm>
-#include <cctype>
 #include <cstring>
 #include <unordered_map>
 
@@ -66,9 +65,7 @@ std::size_t room_for_connections() {
 }
 
 MHD_Result take_header(void* headers, MHD_ValueKind /*kind*/, const char* name, const char* value) {
-  std::string lower(name);
-  for (char& c : lower) c = static_cast<char>(std::tolower(static_cast<unsigned char>(c)));
-  auto& joined = (*static_cast<HttpHeaders*>(headers))[lower];
+  auto& joined = (*static_cast<HttpHeaders*>(headers))[in_small_letters(name)];
   joined.append(joined.empty() ? "" : ", ").append(value != nullptr ? value : "");
   joined.erase(joined.find_last_not_of(" \t") + 1);
   return MHD_YES;
