@@ -5,7 +5,7 @@
 #include <string>
 #include <vector>
 
-#include "storage/base/result.h"
+#include "daemon/base/packed_call.h"
 #include "storage/model/key.h"
 #include "storage/model/volumes.h"
 
@@ -16,28 +16,25 @@ struct KeyPosition {
   std::uint16_t partition = 0;
   std::optional<Bytes> after;  // nullopt: before the first key of the partition
   bool is_end() const { return partition >= kPartitions; }
+  static auto fields(auto& v) { return std::tie(v.partition, v.after); }
+};
+struct KeysRequest {
+  Volume volume;  // only its name and type count
+  Bytes prefix;
+  KeyPosition from;
+  static auto fields(auto& v) { return std::tie(v.volume.name, v.volume.type, v.prefix, v.from); }
+};
+struct KeysResponse {
+  std::vector<Bytes> keys;
+  KeyPosition next;
+  static auto fields(auto& v) { return std::tie(v.keys, v.next); }
 };
 
-/// Returns one page of keys. On the wire, with the keys of the response in base64:
-///
-///   keys VOLUME TYPE PREFIX PARTITION [AFTER]   {keys[], partition, after}
-///
-/// `partition` is absent on the last page.
-struct KeysCall {
+/// Returns one page of keys.
+struct KeysCall : PackedCall<KeysRequest, KeysResponse> {
   static constexpr const char* kName = "keys";
-  struct Request {
-    Volume volume;  // only its name and type count
-    Bytes prefix;
-    KeyPosition from;
-  };
-  struct Response {
-    std::vector<Bytes> keys;
-    KeyPosition next;
-  };
-  static std::vector<Bytes> encode_request(const Request& request);
+  /// Also fails with kInvalid for a volume or a partition that cannot exist.
   static Result<Request> decode_request(const std::vector<Bytes>& arguments);
-  static Bytes encode_response(const Response& response);
-  static Result<Response> decode_response(ByteView bytes);
 };
 
 /// Returns the URL at which programs reach the receiver; empty if it serves no HTTP now.

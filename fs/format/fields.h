@@ -66,6 +66,8 @@ Bytes pack(const T& record) {
   CanonicalWriter out;
   if constexpr (requires { record.begin(); }) {
     for (const auto& item : record) write_field(out, item);
+  } else if constexpr (requires { record.has_value(); }) {
+    if (record) write_field(out, *record);
   } else {
     std::apply([&](const auto&... field) { (write_field(out, field), ...); }, T::fields(record));
   }
@@ -81,6 +83,8 @@ Result<T> unpack(ByteView bytes) {
     bool is_good = true;
     if constexpr (requires { record.begin(); }) {
       while (is_good && !bytes.empty()) is_good = read_field(bytes, record.emplace_back());
+    } else if constexpr (requires { record.has_value(); }) {
+      if (!bytes.empty()) is_good = read_field(bytes, record.emplace());
     } else {
       int needed = INT_MAX;
       if constexpr (requires { T::kFirstFields; }) needed = T::kFirstFields;

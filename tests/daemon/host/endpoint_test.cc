@@ -1,4 +1,4 @@
-// Tests that the calls between daemons have their released bytes, and that malformed ones end as errors.
+// Tests that the calls between daemons arrive whole, and that malformed ones end as errors.
 #include "daemon/host/endpoint.h"
 
 #include <gtest/gtest.h>
@@ -25,16 +25,23 @@ class EndpointTest : public testing::Test {
   PeerCalls calls{0, [] { return 0; }, [this](auto, auto, auto, const auto& request) { sent = request; }};
 };
 
-TEST_F(EndpointTest, KeysHaveTheirReleasedForm) {
-  const Bytes page = R"({"after":"Yf8=","keys":["YWM=","Yf8="],"partition":8})", last = R"({"keys":[]})";
-  const auto response = call<KeysCall>({{"kv"}, "a", {7, "ab"}}, page).value();
+TEST_F(EndpointTest, KeysAndPositionsArriveWhole) {
+  const std::vector<Bytes> keys{"ac", "a\xff"};
+  const KeysRequest asked{.volume = {.name = "kv"}, .prefix = "a", .from = {.partition = 7, .after = "ab"}};
+  const KeysResponse page{.keys = keys, .next = {.partition = 8, .after = Bytes()}};
+  const auto response = call<KeysCall>(asked, KeysCall::encode_response(page)).value();
   EXPECT_EQ(sent.command, "keys");
-  EXPECT_EQ(sent.arguments, (Arguments{"kv", "siblings", "a", "7", "ab"}));
-  EXPECT_EQ(KeysCall::encode_request(KeysCall::decode_request(sent.arguments).value()), sent.arguments);
-  EXPECT_EQ(response.keys, (std::vector<Bytes>{"ac", "a\xff"}));
-  EXPECT_EQ(KeysCall::encode_response(response), page);
-  EXPECT_TRUE(KeysCall::decode_response(last).value().next.is_end());
-  EXPECT_EQ(KeysCall::encode_response({.next = {kPartitions}}), last);
+  const auto request = KeysCall::decode_request(sent.arguments).value();
+  EXPECT_EQ(request.volume, asked.volume);
+  EXPECT_EQ(request.prefix, "a");
+  EXPECT_EQ(request.from.partition, 7);
+  EXPECT_TRUE(request.from.after == "ab");
+  EXPECT_EQ(response.keys, keys);
+  EXPECT_EQ(response.next.partition, 8);
+  EXPECT_TRUE(response.next.after == "");
+  const auto last = KeysCall::decode_response(KeysCall::encode_response({.next = {.partition = kPartitions}})).value();
+  EXPECT_TRUE(last.next.is_end());
+  EXPECT_FALSE(last.next.after.has_value());
 }
 
 TEST_F(EndpointTest, ACallToAHistoryCarriesItsVerb) {
@@ -45,8 +52,8 @@ TEST_F(EndpointTest, ACallToAHistoryCarriesItsVerb) {
 }
 
 TEST_F(EndpointTest, AMalformedResponseIsAnError) {
-  for (const auto* page : {"", "[]", "{}", R"({"keys":[1]})", R"({"keys":["?"]})", R"({"keys":[],"partition":""})"})
-    EXPECT_FALSE(call<KeysCall>({}, page)) << page;
+  const auto page = KeysCall::encode_response({.keys = std::vector<Bytes>(1, "a"), .next = {.after = "a"}});
+  for (std::size_t size = 0; size < page.size(); ++size) EXPECT_FALSE(call<KeysCall>({}, page.substr(0, size))) << size;
   EXPECT_FALSE(call<fs::PastReadCall>({}, "short"));
 }
 
@@ -59,8 +66,15 @@ TEST_F(EndpointTest, AMalformedRequestDoesNotReachTheHandler) {
     row.handler({arguments}, [&](const cluster::Answer& given) { out = to_result(given); });
     return out;
   };
-  EXPECT_EQ(answer({"kv", "lww", "a", "1023"}).value(), R"({"keys":["YQ=="],"partition":1023})");
-  EXPECT_FALSE(answer({"kv", "lww", "a", "1024"}));
+  const auto asking = [](const char* name, crdt::Type type, std::uint16_t partition) {
+    return KeysCall::encode_request(
+        {.volume = {.name = name, .type = type}, .prefix = "a", .from = {.partition = partition}});
+  };
+  const auto page = KeysCall::decode_response(answer(asking("kv", crdt::Type::kLww, 1023)).value()).value();
+  EXPECT_EQ(page.keys, std::vector<Bytes>(1, "a"));
+  EXPECT_FALSE(answer(asking("kv", crdt::Type::kLww, 1024)));
+  EXPECT_FALSE(answer(asking("home", crdt::Type::kLww, 0)));
+  EXPECT_FALSE(answer(asking("kv", crdt::Type{6}, 0)));
   EXPECT_FALSE(answer({}));
 }
 
