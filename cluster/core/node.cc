@@ -310,7 +310,7 @@ std::string Node::name_of(NodeId host) const {
   for (const auto& member : parts_->ring.peers.members()) {
     if (member.node == host) return member.name;
   }
-  return fmt::format("{:016x}", static_cast<std::uint64_t>(host));
+  return id_in_hex(host);
 }
 
 void Node::past_released(const std::set<Bytes>& file_ids, bool is_urgent) {

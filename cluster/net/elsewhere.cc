@@ -4,7 +4,6 @@
 #include <sys/epoll.h>
 
 #include <algorithm>
-#include <random>
 
 #include "cluster/net/awake_clock.h"
 
@@ -22,8 +21,6 @@ constexpr std::int64_t kSilenceInBlocksMs = 2500;  // one takes a second on a li
 constexpr std::uint32_t kProbeTtlMs = 5000;
 
 }  // namespace
-
-std::uint64_t Elsewhere::random_boot() { return std::random_device{}() | 1ull << 32; }
 
 void Elsewhere::know(Introduction introduction) {
   known_ = std::move(introduction);

@@ -85,7 +85,7 @@ class Elsewhere {
   const int epoll_fd_;
   const std::uint64_t line_event_;
   const std::uint64_t monitor_event_;
-  const std::uint64_t boot_ = Elsewhere::random_boot();
+  const std::uint64_t boot_ = random_boot();
   Introduction known_;
   Names names_;
   std::optional<ZmqContext> context_;  // only once it is needed: it has threads of its own
@@ -109,8 +109,6 @@ class Elsewhere {
   std::deque<Item> queue_;
   std::unordered_map<std::uint64_t, std::size_t> under_way_;  // id -> bytes
   std::size_t bytes_under_way_ = 0;
-
-  static std::uint64_t random_boot();
 };
 
 /// Ids from here on belong to the client's own questions (signs of life, introductions), not to calls.

@@ -4,7 +4,6 @@
 #include <poll.h>
 
 #include <algorithm>
-#include <random>
 
 #include "cluster/net/awake_clock.h"
 #include "cluster/net/names.h"
@@ -62,7 +61,7 @@ std::optional<Result<Answer>> Guest::answer() {
 
 Result<Admitted> Guest::ask(const AdmitRequest& host, std::uint32_t timeout_ms) {
   const auto header = share(encode(ClientFrame{++last_id_, timeout_ms, {}, Request{host}}).header);
-  const std::uint64_t boot = std::random_device{}() | 1ull << 32;
+  const std::uint64_t boot = random_boot();
   auto deadline = awake_ms() + timeout_ms;
   bool sent = false;
   for (auto left = std::int64_t{timeout_ms}; left > 0; left = deadline - awake_ms()) {

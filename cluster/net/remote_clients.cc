@@ -4,7 +4,6 @@
 #include <spdlog/spdlog.h>
 
 #include <algorithm>
-#include <random>
 #include <utility>
 #include <vector>
 
@@ -24,7 +23,7 @@ RemoteClients::RemoteClients(std::string where, UnixServer::OnRequest on_request
       hlc_(std::move(hlc)),
       limits_(limits),
       write_(std::move(write)),
-      boot_(std::random_device{}() | 1ull << 32) {}
+      boot_(random_boot()) {}
 
 RemoteClients::Connection* RemoteClients::connection_of(ByteView route, NodeId host) {
   const auto known = by_route_.find(Bytes(route));
@@ -136,7 +135,7 @@ void RemoteClients::mute(Connection& c, std::string_view reason) {
   ++counters_.malformed;
   c.muted = true;
   if (!garbled_.now()) return;
-  spdlog::warn("{}: a client of host {:016x} is disconnected: {}", where_, static_cast<std::uint64_t>(c.host), reason);
+  spdlog::warn("{}: a client of host {} is disconnected: {}", where_, id_in_hex(c.host), reason);
 }
 
 void RemoteClients::reply(std::uint64_t connection, std::uint64_t id, Answer answer) {

@@ -11,7 +11,6 @@
 #include <algorithm>
 #include <cerrno>
 #include <cstring>
-#include <random>
 
 #include "cluster/net/awake_clock.h"
 #include "cluster/net/event_loop.h"
@@ -102,8 +101,6 @@ bool is_for_own_daemon(const Request& request) {
 }
 
 }  // namespace
-
-std::uint64_t SocketClient::Impl::random_boot() { return std::random_device{}() | 1ull << 32; }
 
 Result<void> SocketClient::Impl::start() {
   auto connected = connect_to(options_.socket_path);

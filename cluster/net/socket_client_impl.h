@@ -148,8 +148,6 @@ struct SocketClient::Impl {
   } io_;
   std::optional<Elsewhere> elsewhere_;
   std::thread thread_;
-
-  static std::uint64_t random_boot();
 };
 
 /// Returns a connected, non-blocking socket.

@@ -13,7 +13,6 @@
 
 #include <cerrno>
 #include <cstring>
-#include <random>
 #include <set>
 #include <unordered_map>
 #include <vector>
@@ -103,7 +102,7 @@ struct UnixServer::Impl {
   struct stat identity {};
   std::int64_t accept_again_ms = 0;
   std::uint64_t next_connection = 1;
-  std::uint64_t boot = std::random_device{}() | 1ull << 32;
+  std::uint64_t boot = random_boot();
   std::unordered_map<std::uint64_t, std::unique_ptr<Connection>> connections;
   std::vector<std::uint64_t> dirty;
   std::vector<std::uint64_t> doomed;

@@ -28,15 +28,13 @@ constexpr int kMessagesPerTurn = 128;          // then others have their turn,
 constexpr std::int64_t kTurnUs = 5000;         // and after as long: one may ask for a megabyte
 constexpr std::int64_t kPurgeMs = 100;
 
-std::string user_id_of(NodeId node) { return fmt::format("{:016x}", static_cast<std::uint64_t>(node)); }
-
 /// The prefix before the id of a client's host, or of a guest's key.
 constexpr std::array<std::string_view, kVisitorKinds> kPrefixes = {"client of ", "guest "};
 constexpr std::array kVisitors = {Visitor::kClient, Visitor::kGuest};
 
 std::string_view prefix_of(Visitor visitor) { return kPrefixes[static_cast<std::size_t>(visitor)]; }
 
-std::string user_id_of(Visitor visitor, NodeId id) { return std::string(prefix_of(visitor)) + user_id_of(id); }
+std::string user_id_of(Visitor visitor, NodeId id) { return std::string(prefix_of(visitor)) + id_in_hex(id); }
 
 /// The owner of the key that the other end of a connection has proven.
 struct Proven {
@@ -158,13 +156,13 @@ Result<void> ZmqTransport::Impl::admit(const std::vector<Member>& members) {
     return fail(Errc::kRefused, "this node's keys are not CURVE keys of 32 bytes");
   }
   if (node_id_of(config.keys.public_key) != config.self) {
-    return fail(Errc::kRefused, fmt::format("node {} has the key of node {}", user_id_of(config.self),
-                                            user_id_of(node_id_of(config.keys.public_key))));
+    return fail(Errc::kRefused, fmt::format("node {} has the key of node {}", id_in_hex(config.self),
+                                            id_in_hex(node_id_of(config.keys.public_key))));
   }
   for (const auto& member : members) {
     if (member.public_key.size() != kKeyBytes || node_id_of(member.public_key) != member.node) {
       return fail(Errc::kRefused, fmt::format("member {} ({}) is listed with a key that is not its own", member.name,
-                                              user_id_of(member.node)));
+                                              id_in_hex(member.node)));
     }
     if (member.node == config.self) continue;
     peer_of(member);
@@ -256,7 +254,7 @@ Result<void> ZmqTransport::Impl::watch() {
 
 /// Empty: nobody. A node's key is never taken for one of clients, nor theirs for a guest's.
 std::string ZmqTransport::Impl::user_of(const std::string& key) const {
-  if (const auto node = admitted.find(key); node != admitted.end()) return user_id_of(node->second);
+  if (const auto node = admitted.find(key); node != admitted.end()) return id_in_hex(node->second);
   if (const auto client = admitted_clients.find(key); client != admitted_clients.end()) {
     return user_id_of(Visitor::kClient, client->second);
   }
@@ -420,7 +418,7 @@ void ZmqTransport::Impl::accept(ByteView route, ByteView header, SharedBytes pay
   if (!received) {
     ++counters.malformed;
     if (garbled.now()) {
-      spdlog::warn("{}: a message from {} is dropped: {}", config.listen, user_id_of(proven), received.error().text);
+      spdlog::warn("{}: a message from {} is dropped: {}", config.listen, id_in_hex(proven), received.error().text);
     }
     return;
   }
@@ -430,7 +428,7 @@ void ZmqTransport::Impl::accept(ByteView route, ByteView header, SharedBytes pay
     ++counters.unauthenticated;
     if (liars.now()) {
       spdlog::warn("{}: a message is dropped: it claims to be from {}, but came with the key of {}", config.listen,
-                   user_id_of(message.from), user_id_of(proven));
+                   id_in_hex(message.from), id_in_hex(proven));
     }
     return;
   }
@@ -491,7 +489,7 @@ Lanes& ZmqTransport::Impl::lanes_of(Peer& peer) {
 void ZmqTransport::Impl::send(const Message& message) {
   const auto it = peers.find(message.to);
   if (it == peers.end()) {
-    spdlog::error("{}: a message is not sent, because {} is not a member", config.listen, user_id_of(message.to));
+    spdlog::error("{}: a message is not sent, because {} is not a member", config.listen, id_in_hex(message.to));
     return;
   }
   if (cut.contains(message.to)) {
@@ -521,7 +519,7 @@ void ZmqTransport::Impl::send(const Message& message) {
 /// Nobody can take a message of this size: the asker learns it now instead of at its deadline.
 void ZmqTransport::Impl::report_too_large(const Message& message, std::size_t bytes) {
   spdlog::error("{}: a message of {} bytes for {} is over the limit of {}: not sent", config.listen, bytes,
-                user_id_of(message.to), kMaxHeaderBytes);
+                id_in_hex(message.to), kMaxHeaderBytes);
   Message refusal = message;
   refusal.body = Refusal{
       Error{Errc::kTooLarge, fmt::format("a message of {} bytes; at most {} can be sent", bytes, kMaxHeaderBytes)}};

@@ -10,6 +10,7 @@
 #include <algorithm>
 #include <array>
 #include <cstdint>
+#include <random>
 
 #include "cluster/wire/codec.h"
 
@@ -20,6 +21,9 @@ struct Hop {
   std::int64_t sent_us = 0;  // CLOCK_BOOTTIME of the sender
   std::uint32_t ttl_ms = 0;  // how long the asker still waits
 };
+
+/// Returns a value for Hop::boot.
+inline std::uint64_t random_boot() { return std::random_device{}() | 1ULL << 32; }
 
 inline constexpr std::size_t kHopBytes = 23;
 using HopBytes = std::array<char, kHopBytes>;

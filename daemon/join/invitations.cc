@@ -17,8 +17,6 @@ using Json = nlohmann::ordered_json;
 
 constexpr std::size_t kMaxFileBytes = 4 << 20;
 
-std::string hex_of(NodeId id) { return fmt::format("{:016x}", static_cast<std::uint64_t>(id)); }
-
 NodeId id_of(const std::string& hex) {
   std::uint64_t id = 0;
   std::from_chars(hex.data(), hex.data() + hex.size(), id, 16);
@@ -59,7 +57,7 @@ Result<void> Invitations::save() const {
   Json list = Json::array();
   for (const auto& e : entries_) {
     Json item = {{"public_key", to_hex(e.public_key)}, {"expires_s", e.expires_s}};
-    if (e.used_by != NodeId{}) item["used_by"] = hex_of(e.used_by);
+    if (e.used_by != NodeId{}) item["used_by"] = id_in_hex(e.used_by);
     if (e.issued_s != 0) item["issued_s"] = e.issued_s;
     if (e.bans != 0) item["bans"] = e.bans;
     if (e.is_withdrawn) item["withdrawn"] = true;
@@ -96,7 +94,9 @@ std::set<Bytes> Invitations::keys() const {
   return out;
 }
 
-std::string Invitations::id_of_key(ByteView public_key) { return hex_of(cluster::node_id_of(public_key)).substr(0, 8); }
+std::string Invitations::id_of_key(ByteView public_key) {
+  return id_in_hex(cluster::node_id_of(public_key)).substr(0, 8);
+}
 
 bool Invitations::admits(const Entry& e, std::uint64_t now_s) const {
   return !e.is_withdrawn && e.bans >= bans_ && !e.is_open && e.expires_s >= now_s;

@@ -145,6 +145,12 @@ inline Caller caller_of(fuse_req_t req) {
                 static_cast<std::uint32_t>(context->pid), context->umask, server_of(req).clears_set_id};
 }
 
+/// A `size` of 0 asks how much room the value needs.
+inline int reply_xattr_value(fuse_req_t req, const Bytes& value, std::size_t size) {
+  if (size == 0) return fuse_reply_xattr(req, value.size());
+  return value.size() > size ? fuse_reply_err(req, ERANGE) : fuse_reply_buf(req, value.data(), value.size());
+}
+
 /// Returns the callbacks for all requests but INIT.
 fuse_lowlevel_ops operations();
 void add_xattr_operations(fuse_lowlevel_ops* ops);

@@ -124,11 +124,6 @@ std::map<std::string, Bytes> past_xattrs(fuse_req_t req, const Entry& entry) {
   return out;
 }
 
-int reply_past_value(fuse_req_t req, const Bytes& value, std::size_t size) {
-  if (size == 0) return fuse_reply_xattr(req, value.size());
-  return value.size() > size ? fuse_reply_err(req, ERANGE) : fuse_reply_buf(req, value.data(), value.size());
-}
-
 /// These attributes need the right to read their file.
 void get_past_user_xattr(fuse_req_t req, fuse_ino_t number, const std::string& name, std::size_t size) {
   run(
@@ -136,7 +131,7 @@ void get_past_user_xattr(fuse_req_t req, fuse_ino_t number, const std::string& n
       [number, name, size](Server&, fuse_req_t r, Unit) {
         const auto node = past_of(r).node(number);
         const auto* value = node ? find_xattr((*node)->entry.xattrs, name) : nullptr;
-        return value != nullptr ? reply_past_value(r, *value, size) : fuse_reply_err(r, ENODATA);
+        return value != nullptr ? reply_xattr_value(r, *value, size) : fuse_reply_err(r, ENODATA);
       });
 }
 
@@ -151,7 +146,7 @@ void past_getxattr(fuse_req_t req, fuse_ino_t number, const char* name, std::siz
       all[kVersionXattr] = pack(
           VersionNote{of.name, of.version.host, of.from_ns, of.went_ns, of.size, of.fate, body, node.is_body_live});
     }
-    return all.contains(name) ? reply_past_value(req, all.at(name), size) : fuse_reply_err(req, ENODATA);
+    return all.contains(name) ? reply_xattr_value(req, all.at(name), size) : fuse_reply_err(req, ENODATA);
   });
 }
 
@@ -159,7 +154,7 @@ void past_listxattr(fuse_req_t req, fuse_ino_t number, std::size_t size) {
   with_past_node(req, number, [&](const PastNode& node) {
     Bytes list;
     for (const auto& [name, value] : past_xattrs(req, node.entry)) list.append(name).push_back('\0');
-    reply_past_value(req, list, size);
+    reply_xattr_value(req, list, size);
   });
 }
 

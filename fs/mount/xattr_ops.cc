@@ -10,12 +10,6 @@
 namespace kinfs::fs {
 namespace {
 
-/// A `size` of 0 asks how much room the value needs.
-int reply_value(fuse_req_t req, const Bytes& value, std::size_t size) {
-  if (size == 0) return fuse_reply_xattr(req, value.size());
-  return value.size() > size ? fuse_reply_err(req, ERANGE) : fuse_reply_buf(req, value.data(), value.size());
-}
-
 void op_getxattr(fuse_req_t req, fuse_ino_t node, const char* name, std::size_t size) {
   // ls(1) asks for the label of each file, until it hears that the file system has none.
   const int absent = std::string_view(name) == "security.selinux" ? EOPNOTSUPP : ENODATA;
@@ -23,7 +17,7 @@ void op_getxattr(fuse_req_t req, fuse_ino_t node, const char* name, std::size_t 
       req, kGetxattr, About::kNode, [&](Filesystem& fs) { return fs.getxattr(node, name, caller_of(req).thread); },
       [size, absent, has_ids = is_acl(name)](Server&, fuse_req_t r, const std::optional<Bytes>& value) {
         if (!value) return fuse_reply_err(r, absent);
-        return reply_value(r, has_ids ? ids_of(r).shown_acl(*value) : *value, size);
+        return reply_xattr_value(r, has_ids ? ids_of(r).shown_acl(*value) : *value, size);
       });
 }
 
@@ -35,7 +29,7 @@ void op_listxattr(fuse_req_t req, fuse_ino_t node, std::size_t size) {
         for (const auto& name : names) {
           if (fuse_req_ctx(r)->uid == 0 || !name.starts_with("trusted.")) list.append(name).push_back('\0');
         }
-        reply_value(r, list, size);
+        reply_xattr_value(r, list, size);
       });
 }
 

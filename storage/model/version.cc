@@ -4,6 +4,8 @@
 // node: everything else compares dots and events, because merge runs for every row that is read or written.
 #include "storage/model/version.h"
 
+#include <fmt/format.h>
+
 #include <algorithm>
 
 #include "storage/model/dot_dates.h"
@@ -49,6 +51,8 @@ void settle_one_dot(std::vector<const Version*>& run) {
 bool dot_less(const Version* x, const Version* y) { return x->dot < y->dot; }
 
 }  // namespace
+
+std::string id_in_hex(NodeId node) { return fmt::format("{:016x}", static_cast<std::uint64_t>(node)); }
 
 Digest256 Version::digest() const {
   CanonicalWriter w;

@@ -29,6 +29,9 @@ namespace kinfs {
 enum class NodeId : std::uint64_t {};    // first 8 bytes of SHA-256 of the node's public key
 enum class ClientId : std::uint64_t {};  // one mount, or one daemon acting for its command line
 
+/// Returns the 16 hexadecimal digits by which users and logs name a host.
+std::string id_in_hex(NodeId node);
+
 /// Hybrid logical clock (Kulkarni et al. 2014): milliseconds since 1970 << 16 | logical counter.
 struct Hlc {
   std::uint64_t value = 0;

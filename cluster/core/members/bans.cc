@@ -14,8 +14,6 @@ namespace {
 constexpr std::int64_t kExcuseAfterMs = 3000;
 constexpr std::int64_t kExcuseTurnMs = 500;
 
-std::string id_in_hex(NodeId node) { return fmt::format("{:016x}", static_cast<std::uint64_t>(node)); }
-
 /// Returns the hosts that `host` let in, as far as the active layouts tell.
 std::set<NodeId> let_in_by(const LayoutHistory& history, NodeId host) {
   std::set<NodeId> out;

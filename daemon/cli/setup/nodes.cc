@@ -58,9 +58,7 @@ Result<std::optional<cluster::ChangeMemberRequest>> request_of(const NodesOption
 
 /// A roaming host evicts old versions, and nobody keeps their blocks while it is away. So the near hosts adopt them.
 Result<void> hand_roamers_history_over(const std::string& socket, const std::string& id, bool may_drop) {
-  const auto is_roamer = [&](const Status::Host& host) {
-    return fmt::format("{:016x}", static_cast<std::uint64_t>(id_of_host(host))) == id;
-  };
+  const auto is_roamer = [&](const Status::Host& host) { return id_in_hex(id_of_host(host)) == id; };
   // The change would wait for these hosts too.
   auto status = follow_status(by_socket(socket), [&](const Status& now, Session&) {
     const auto is_heir = [&](const Status::Host& host) { return host.is_up() && !host.roaming && !is_roamer(host); };

@@ -65,9 +65,7 @@ Task<Unit> CopyCount::ask_for_sums(Witness* witness) {
 
 Task<Result<Unit>> CopyCount::begin() {
   for (const auto& name : request_.without) {
-    const auto is_meant = [&](const Witness& one) {
-      return one.host.name == name || fmt::format("{:016x}", static_cast<std::uint64_t>(one.node)) == name;
-    };
+    const auto is_meant = [&](const Witness& one) { return one.host.name == name || id_in_hex(one.node) == name; };
     if (std::ranges::count_if(witnesses_, is_meant) > 1)
       co_return fail(Errc::kRefused, fmt::format("several hosts are called {:?}; give an id from `kinfs nodes`", name));
     const auto found = std::ranges::find_if(witnesses_, is_meant);

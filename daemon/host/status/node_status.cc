@@ -13,8 +13,6 @@
 namespace kinfs::daemon {
 namespace {
 
-std::string id_in_hex(NodeId id) { return fmt::format("{:016x}", static_cast<std::uint64_t>(id)); }
-
 Status::Names sorted_names(const cluster::Node& node, const std::vector<NodeId>& hosts) {
   Status::Names out;
   out.reserve(hosts.size());
