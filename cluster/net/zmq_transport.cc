@@ -16,7 +16,6 @@
 #include "cluster/net/pause_watch.h"
 #include "cluster/net/refusal_log.h"
 #include "cluster/net/remote_clients.h"
-#include "cluster/net/zmq_line.h"
 #include "cluster/wire/hop.h"
 
 namespace kinfs::cluster {

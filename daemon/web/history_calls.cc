@@ -3,7 +3,6 @@
 #include <sys/xattr.h>
 
 #include <algorithm>
-#include <cstring>
 
 namespace kinfs::daemon {
 namespace {

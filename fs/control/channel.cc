@@ -52,7 +52,20 @@ settle::Answer answer_of(const Error& error) {
   return out;
 }
 
-Result<settle::Answer> call_in_pieces(int directory, const settle::Request& request) {
+}  // namespace
+
+bool changes_anything(const settle::Request& request) {
+  const auto& history = request.history();
+  return request.has_decision() || request.has_rule() || request.has_patterns() || request.has_beside() ||
+         request.has_file_rules() || request.has_ends_own_files() || history.forgets() ||
+         limits_of(history).changes() || history.has_create_snapshot() || history.has_remove_snapshot() ||
+         (request.has_restore() && (!request.restore().only_plans() || request.restore().plan() != 0));
+}
+
+Result<settle::Answer> call_mount(int directory, const settle::Request& request) {
+  if (changes_anything(request)) {
+    if (auto proven = prove_writable(directory); !proven) return pass(std::move(proven));
+  }
   const auto asked = request.SerializeAsString();
   auto piece = send_piece(directory, first_piece(asked));
   for (auto at = kLoadBytes; piece && at < asked.size(); at += kLoadBytes) {
@@ -70,23 +83,6 @@ Result<settle::Answer> call_in_pieces(int directory, const settle::Request& requ
     if (failure == answer.failure()) return fail(code, answer.text());
   }
   return fail(Errc::kRefused, answer.text());
-}
-
-}  // namespace
-
-bool changes_anything(const settle::Request& request) {
-  const auto& history = request.history();
-  return request.has_decision() || request.has_rule() || request.has_patterns() || request.has_beside() ||
-         request.has_file_rules() || request.has_ends_own_files() || history.forgets() ||
-         limits_of(history).changes() || history.has_create_snapshot() || history.has_remove_snapshot() ||
-         (request.has_restore() && (!request.restore().only_plans() || request.restore().plan() != 0));
-}
-
-Result<settle::Answer> call_mount(int directory, const settle::Request& request) {
-  if (changes_anything(request)) {
-    if (auto proven = prove_writable(directory); !proven) return pass(std::move(proven));
-  }
-  return call_in_pieces(directory, request);
 }
 
 bool is_control_call(unsigned command, std::size_t bytes) { return command == kControlCommand && bytes == kPieceBytes; }

@@ -7,7 +7,6 @@
 
 #include "fs/files/name_lease.h"
 #include "fs/files/own_files.h"
-#include "fs/format/keys.h"
 #include "fs/merge/plain_name.h"
 #include "fs/rows/orphan_rows.h"
 #include "fs/rows/put_checks.h"

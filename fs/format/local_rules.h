@@ -21,8 +21,6 @@ namespace kinfs::fs {
 /// Commands make a copy under a name that begins like this, and rename it. No rule applies to either step.
 inline constexpr std::string_view kUnfinishedPrefix = ".kinfs-copy.";
 
-/// A folder with one of these files is a cache, which may ignore all of its contents on all hosts.
-inline constexpr const char* kCacheMarks[] = {"CACHEDIR.TAG", "pyvenv.cfg"};
 inline constexpr NodeId kAllHosts{};
 
 struct LocalRule {

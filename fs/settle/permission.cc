@@ -8,7 +8,6 @@
 #include <algorithm>
 #include <cstring>
 
-#include "fs/format/keys.h"
 #include "fs/format/tops.h"
 
 namespace kinfs::fs {

@@ -13,7 +13,6 @@
 #include <cerrno>
 #include <cstdio>
 #include <map>
-#include <sstream>
 
 #include "cluster/core/layout/layout.h"
 #include "daemon/base/config.h"

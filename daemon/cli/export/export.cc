@@ -9,7 +9,6 @@
 #include "cluster/core/layout/layout.h"
 #include "daemon/cli/export/tree_export.h"
 #include "daemon/cli/tree/file_copy.h"
-#include "fs/format/keys.h"
 #include "storage/disk/raw_files.h"
 
 namespace kinfs::daemon {

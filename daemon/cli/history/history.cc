@@ -11,7 +11,6 @@
 #include "daemon/cli/common/session.h"
 #include "daemon/cli/local/local_calls.h"
 #include "daemon/cli/tree/open_path.h"
-#include "fs/format/fields.h"
 #include "fs/format/links.h"
 #include "fs/merge/siblings.h"
 #include "fs/past/times.h"

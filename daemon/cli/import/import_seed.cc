@@ -6,7 +6,6 @@
 #include "cluster/core/upkeep/tree_shape.h"
 #include "daemon/cli/common/tree_walk.h"
 #include "daemon/cli/common/waiting.h"
-#include "daemon/cli/tree/file_count.h"
 #include "fs/format/fields.h"
 #include "fs/format/use_note.h"
 #include "storage/model/record_codec.h"

@@ -4,7 +4,6 @@
 
 #include <cerrno>
 
-#include "fs/format/path_pattern.h"
 #include "fs/format/rule_chain.h"
 
 namespace kinfs::daemon {

@@ -23,7 +23,6 @@
 #include "daemon/cli/common/instances.h"
 #include "daemon/cli/common/mounts.h"
 #include "daemon/cli/common/process.h"
-#include "daemon/cli/common/session.h"
 #include "fs/mount/mount_point.h"
 #include "fs/mount/mount_table.h"
 #include "storage/base/descriptor.h"

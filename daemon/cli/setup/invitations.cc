@@ -2,7 +2,6 @@
 
 #include <fmt/format.h>
 
-#include "cluster/wire/invitation.h"
 #include "cluster/wire/key_pair.h"
 #include "daemon/cli/common/session.h"
 #include "daemon/cli/setup/pasted_code.h"

@@ -6,8 +6,6 @@
 #include <optional>
 #include <random>
 
-#include "cluster/net/event_loop.h"
-#include "cluster/net/guest.h"
 #include "cluster/net/zmq_transport.h"
 #include "daemon/base/numbers.h"
 #include "daemon/cli/common/host_status.h"

@@ -4,8 +4,6 @@
 
 #include <algorithm>
 
-#include "cluster/core/layout/layout.h"
-
 namespace kinfs::daemon {
 namespace {
 

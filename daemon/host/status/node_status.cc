@@ -5,7 +5,6 @@
 #include <algorithm>
 #include <map>
 
-#include "cluster/core/layout/layout.h"
 #include "cluster/core/ring/placement.h"
 #include "daemon/host/status/attention.h"
 #include "daemon/host/status/clocks.h"
