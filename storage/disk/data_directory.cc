@@ -14,7 +14,6 @@
 #include <system_error>
 #include <utility>
 
-#include "storage/base/whole_file.h"
 #include "storage/model/format.h"
 
 namespace kinfs {
@@ -59,6 +58,11 @@ Result<void> write_file_synced(const std::string& path, std::string_view text, i
 
 std::string format_line() { return fmt::format("{}{}\n", kFormatPrefix, kFormatNumber); }
 
+bool exists(const std::string& path) {
+  std::error_code ignored;
+  return stdfs::exists(path, ignored);
+}
+
 }  // namespace
 
 Result<void> allow_founding(const std::string& path) {
@@ -67,8 +71,8 @@ Result<void> allow_founding(const std::string& path) {
 }
 
 Result<std::string> foreign_entry(const std::string& path) {
-  const bool ours = path_exists(path + std::string(kFormatFile)) || path_exists(path + std::string(kCreatingFile));
-  if (ours || !path_exists(path)) return std::string();
+  const bool ours = exists(path + std::string(kFormatFile)) || exists(path + std::string(kCreatingFile));
+  if (ours || !exists(path)) return std::string();
   std::error_code error;
   for (stdfs::directory_iterator it(path, error), end; !error && it != end; it.increment(error)) {
     const std::string name = it->path().filename().native();
@@ -91,7 +95,7 @@ Result<DataDirectory> DataDirectory::claim(const std::string& path) {
     ::chmod(path.c_str(), 0700);
   }
   DataDirectory directory(path);
-  if (!path_exists(path + std::string(kFormatFile)) && !path_exists(path + std::string(kCreatingFile))) {
+  if (!exists(path + std::string(kFormatFile)) && !exists(path + std::string(kCreatingFile))) {
     auto entry = foreign_entry(path);
     if (!entry) return pass(std::move(entry));
     if (!entry->empty()) {
@@ -154,7 +158,7 @@ Result<std::uint32_t> stored_format(const std::string& directory) {
 }
 
 Result<void> DataDirectory::check_format() {
-  fresh_ = !path_exists(path_ + std::string(kFormatFile));
+  fresh_ = !exists(path_ + std::string(kFormatFile));
   if (fresh_) return {};
   const auto format = stored_format(path_);
   if (!format) return tl::unexpected(format.error());
