@@ -62,7 +62,7 @@ std::vector<std::string> kept_ids_prefixes(const std::string& socket) {
 std::vector<std::string> id_options_in(const std::vector<std::string>& lists) {
   std::vector<std::string> out;
   for (const auto& list : lists) {
-    for (const auto& word : split_at(list, ',')) {
+    for (const auto& word : nonempty_parts(list, ',')) {
       if (IdMap::is_option(word.substr(0, word.find('=')))) out.push_back(word);
     }
   }

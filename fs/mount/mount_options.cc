@@ -106,7 +106,7 @@ std::optional<Refusal> take_option(const std::string& word, Options& out) {
 }
 
 std::optional<Refusal> take_options(const std::string& list, Options& out) {
-  for (const auto& word : split_at(list, ',')) {
+  for (const auto& word : nonempty_parts(list, ',')) {
     if (auto refusal = take_option(word, out)) return refusal;
   }
   return std::nullopt;

@@ -32,7 +32,7 @@ struct VersionNote {
 /// Fails with kInvalid.
 Result<void> check_snapshot_name(const std::string& name);
 
-inline std::vector<std::string> names_in_path(const std::string& path) { return split_at(path, '/'); }
+inline std::vector<std::string> names_in_path(const std::string& path) { return nonempty_parts(path, '/'); }
 
 /// Either may be empty.
 inline std::string joined_path(const std::string& folder, const std::string& name) {

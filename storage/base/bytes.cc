@@ -58,7 +58,7 @@ std::optional<Bytes> from_hex(std::string_view hex) {
   return out;
 }
 
-std::vector<std::string> split_at(std::string_view text, char separator) {
+std::vector<std::string> nonempty_parts(std::string_view text, char separator) {
   std::vector<std::string> out;
   for (std::size_t at = 0, end = 0; at < text.size(); at = end + 1) {
     end = std::min(text.find(separator, at), text.size());

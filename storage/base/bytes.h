@@ -39,8 +39,8 @@ std::string to_hex(ByteView bytes);
 /// Takes digits in either case; returns nullopt when `hex` is no hexadecimal string.
 std::optional<Bytes> from_hex(std::string_view hex);
 
-/// Returns the parts of `text` between the separators, without the empty ones.
-std::vector<std::string> split_at(std::string_view text, char separator);
+/// Splits `text` at each separator, and leaves the empty parts out.
+std::vector<std::string> nonempty_parts(std::string_view text, char separator);
 
 /// Big-endian, so that bytes compare as the numbers do.
 void append_be16(Bytes& out, std::uint16_t v);

@@ -75,7 +75,7 @@ Result<WalkStart> start_of_walk(const WalkOptions& options) {
 }
 
 Result<void> TreeWalk::from(const WalkStart& start) {
-  const auto names = split_at(start.path.substr(std::min(start.top.size(), start.path.size())), '/');
+  const auto names = nonempty_parts(start.path.substr(std::min(start.top.size(), start.path.size())), '/');
   auto directory = fs::top_of(start.volume);
   auto so_far = start.top;
   if (names.empty()) return tree(directory, so_far);

@@ -10,7 +10,9 @@
 namespace kinfs::daemon {
 namespace {
 
-std::vector<std::string> names_of_path(const std::string& path) { return split_at(fs::split_volume(path).below, '/'); }
+std::vector<std::string> names_of_path(const std::string& path) {
+  return nonempty_parts(fs::split_volume(path).below, '/');
+}
 
 fs::DirectoryPlace stored_place(const Reader& store, const fs::DirectoryId& id) {
   return fs::merge_places(store.get({kVolumeHome, fs::partition_key(id), fs::place_key()}).value_or(Row{}));

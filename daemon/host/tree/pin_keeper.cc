@@ -131,7 +131,7 @@ bool PinKeeper::find(const std::string& path) {
   std::vector<fs::Shown> found(1);
   found.front().entry.type = fs::FileType::kDirectory;
   found.front().entry.directory_id = fs::top_of(place.volume);
-  for (const auto& name : split_at(place.below, '/')) {
+  for (const auto& name : nonempty_parts(place.below, '/')) {
     std::vector<std::string> rows{name};
     if (const auto sibling = fs::parse_sibling_name(name)) rows.push_back(sibling->plain_name);
     for (const auto& above : std::exchange(found, {})) {
