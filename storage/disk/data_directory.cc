@@ -41,22 +41,18 @@ tl::unexpected<Error> errno_error(std::string_view what, const std::string& path
 }
 
 Result<void> sync_directory(const std::string& path) {
-  const int fd = ::open(path.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-  if (fd < 0) return errno_error("cannot open", path, errno);
-  const int error = ::fsync(fd) == 0 ? 0 : errno;
-  ::close(fd);
-  if (error != 0) return errno_error("cannot sync", path, error);
+  const Descriptor folder(::open(path.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC));
+  if (!folder) return errno_error("cannot open", path, errno);
+  if (::fsync(folder.get()) != 0) return errno_error("cannot sync", path, errno);
   return {};
 }
 
 Result<void> write_file_synced(const std::string& path, std::string_view text, int flags = O_CREAT | O_TRUNC) {
-  const int fd = ::open(path.c_str(), O_WRONLY | O_CLOEXEC | flags, 0600);
-  if (fd < 0) return errno_error("cannot create", path, errno);
-  const ssize_t n = ::write(fd, text.data(), text.size());
-  int error = n < 0 ? errno : (static_cast<std::size_t>(n) < text.size() ? ENOSPC : 0);
-  if (error == 0 && ::fsync(fd) != 0) error = errno;
-  ::close(fd);
-  if (error != 0) return errno_error("cannot write", path, error);
+  const Descriptor file(::open(path.c_str(), O_WRONLY | O_CLOEXEC | flags, 0600));
+  if (!file) return errno_error("cannot create", path, errno);
+  const ssize_t n = ::write(file.get(), text.data(), text.size());
+  if (n < std::ssize(text)) return errno_error("cannot write", path, n < 0 ? errno : ENOSPC);
+  if (::fsync(file.get()) != 0) return errno_error("cannot write", path, errno);
   return {};
 }
 

@@ -5,15 +5,12 @@
 #include <algorithm>
 #include <map>
 
-#include "cluster/core/layout/layout.h"
 #include "cluster/core/ring/placement.h"
 #include "daemon/host/status/attention.h"
 #include "daemon/host/status/clocks.h"
 
 namespace kinfs::daemon {
 namespace {
-
-std::string id_in_hex(NodeId id) { return fmt::format("{:016x}", static_cast<std::uint64_t>(id)); }
 
 Status::Names sorted_names(const cluster::Node& node, const std::vector<NodeId>& hosts) {
   Status::Names out;

@@ -1,7 +1,6 @@
 #include "daemon/host/tree/folder_trail.h"
 
 #include <algorithm>
-#include <sstream>
 
 #include "fs/format/keys.h"
 #include "fs/format/place.h"
@@ -12,12 +11,7 @@ namespace kinfs::daemon {
 namespace {
 
 std::vector<std::string> names_of_path(const std::string& path) {
-  std::vector<std::string> out;
-  std::istringstream names(fs::split_volume(path).below);
-  for (std::string name; std::getline(names, name, '/');) {
-    if (!name.empty()) out.push_back(name);
-  }
-  return out;
+  return nonempty_parts(fs::split_volume(path).below, '/');
 }
 
 fs::DirectoryPlace stored_place(const Reader& store, const fs::DirectoryId& id) {
