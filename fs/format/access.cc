@@ -171,12 +171,13 @@ std::optional<std::vector<DirectoryAttributes>> rights_until(const DirectoryAttr
 }
 
 void honour_closings(const Row& row, DirectoryAttributes* merged) {
-  if (row.versions.size() < 2 || merged->earlier_modes.empty()) return;
+  // Old data names no earlier modes. The mode of a mkdir(2) is left to keep_private().
+  const auto is_chmod = [](const auto& one) { return !one.earlier_modes.empty() || one.mode_set > one.owner_set; };
+  if (row.versions.size() < 2 || !is_chmod(*merged)) return;
   const auto seen = merged->earlier_modes;
   for (const auto& version : row.versions) {
     const auto other = decode_attributes(version.value);
-    // Without earlier modes, it has the mode of its mkdir(2), which keep_private() looks after.
-    if (!other || version.tombstone || other->earlier_modes.empty()) continue;
+    if (!other || version.tombstone || !is_chmod(*other) || (seen.empty() && other->earlier_modes.empty())) continue;
     if (!seen.contains(mode_stamp(*other))) keep_closed(merged, *other);
     note_earlier_mode(*other, merged);
   }

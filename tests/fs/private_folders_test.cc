@@ -189,6 +189,27 @@ TEST_F(PrivateFolders, TheLaterChangeOfOneFolderWinsUnlessItUndoesAClosing) {
   EXPECT_EQ(rights_of("d").mode, 0700U);
 }
 
+TEST_F(PrivateFolders, AClosingAlsoHoldsIfOneSideHasWrittenOldData) {
+  for (auto* old : {&a, &c}) {
+    const auto name = old->client.host();
+    make(a, name, kOpen);
+    later();
+    cut(c);
+    for (const auto& [host, mode] : {std::pair(&a, 0700U), {&c, 0775U}}) {
+      MUST(cluster.wait(host->fs.setattr(host->node_of(name).value(), {.mode = mode}, 0, host->caller)));
+      later();
+    }
+    cluster.rewrite([&](Version& version) {
+      auto attributes = decode_attributes(version.value);
+      if (version.host != name || !attributes || attributes->earlier_modes.empty()) return;
+      attributes->earlier_modes.clear();
+      version.value = encode(*attributes);
+    });
+    heal();
+    EXPECT_EQ(rights_of(name).mode, 0700U) << name;
+  }
+}
+
 TEST_F(PrivateFolders, LateFilesOfARemovedPrivateFolderMeetOnlyAFolderWithItsRights) {
   for (const auto& again : {kOpen, kClosed}) {
     const auto top = std::to_string(again.mode);
