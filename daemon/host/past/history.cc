@@ -4,6 +4,7 @@
 
 #include <algorithm>
 
+#include "cluster/core/backlog/withholding.h"
 #include "fs/format/keys.h"
 #include "fs/format/links.h"
 #include "fs/merge/forks.h"
@@ -213,9 +214,10 @@ void History::take_in(const fs::DirectoryId& directory, Departure one, std::int6
     one.is_last_state |= run_bytes < kKeptRewrites * record.size && bytes >= record.size / kLeastRewrittenPart;
     run_bytes += bytes;
   }
-  const bool is_sent =
-      tree && owners_.roams() &&
-      !store_.has_hint(kJournal, RowKey{kVolumeHome, fs::partition_key(directory), fs::sort_key(record.name)});
+  const auto waits_in = [&](NodeId list) {
+    return store_.has_hint(list, RowKey{kVolumeHome, fs::partition_key(directory), fs::sort_key(record.name)});
+  };
+  const bool is_sent = tree && owners_.roams() && !waits_in(kJournal) && !waits_in(cluster::kWithheld);
   auto arrival = arrival_of(directory, std::move(one), block_bytes);
   arrival.may_be_thinned |= takes_all_for_steps_;
   arrival.is_sent = is_sent;
