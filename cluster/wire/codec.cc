@@ -23,10 +23,10 @@ Result<Header*> parse(google::protobuf::Arena& arena, ByteView bytes) {
   auto* header = google::protobuf::Arena::CreateMessage<Header>(&arena);
   const bool whole = header->ParseFromArray(bytes.data(), static_cast<int>(bytes.size()));
   // Asked first: what another version wrote need not parse.
-  if (header->protocol_version() != kProtocolVersion && (whole || header->protocol_version() != 0)) {
-    return fail(Errc::kFormat,
-                fmt::format("a message of protocol version {}; this kinfs speaks {}: upgrade the older side",
-                            header->protocol_version(), kProtocolVersion));
+  const auto version = header->protocol_version();
+  if (version != kProtocolVersion && version != kFormatNumber && (whole || version != 0)) {
+    return fail(Errc::kFormat, fmt::format("a message of format {}; this kinfs has {}: upgrade the older side", version,
+                                           kFormatNumber));
   }
   if (!whole)
     return fail(Errc::kCorrupt, fmt::format("a header of {} bytes that is not in the format of kinfs", bytes.size()));

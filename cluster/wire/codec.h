@@ -8,7 +8,8 @@
 
 namespace kinfs::cluster {
 
-/// Marks a header of kinfs. All releases have this one, so that they can tell each other their format (kFormatNumber).
+/// Marks the headers that all releases read: pings, by which hosts learn each other's format, and the frames of
+/// clients. All other headers have kFormatNumber in its place, so that even the first releases drop them.
 inline constexpr std::uint32_t kProtocolVersion = 2;
 /// Enough for a row that eight sides of a cut have each filled up to its limit.
 inline constexpr std::size_t kMaxHeaderBytes = 8 * kMaxRowBytes;

@@ -582,6 +582,7 @@ std::optional<Bytes> compress_for(const Message& message, ByteView bytes) {
 
 Encoded encode(const Message& message) {
   auto out = encode_with<wire::NodeHeader>([&](wire::NodeHeader& header, BodyWriter& writer) {
+    if (!std::holds_alternative<Ping>(message.body)) header.set_protocol_version(kFormatNumber);
     header.set_from(raw(message.from));
     header.set_to(raw(message.to));
     header.set_id(message.id);
@@ -605,6 +606,7 @@ Encoded encode(const Message& message) {
   });
   if (auto packed = compress_for(message, out.header)) {
     out.header = encode_with<wire::NodeHeader>([&](wire::NodeHeader& header, BodyWriter&) {
+                   header.set_protocol_version(kFormatNumber);
                    header.set_ttl_ms(message.ttl_ms);
                    header.set_compressed(std::move(*packed));
                  }).header;

@@ -122,6 +122,12 @@ TEST(Codec, AMessageOfAnEarlierFormatTellsOnlyItsHosts) {
   EXPECT_TRUE(std::holds_alternative<Ping>(message.body));
 }
 
+// The first releases know no field for the format. They would take a patch for an empty value.
+TEST(Codec, OnlyAPingHasTheProtocolVersionOfEarlierFormats) {
+  for (const auto& message : sample_messages())
+    EXPECT_EQ(encode(message).header.at(1) == kProtocolVersion, std::holds_alternative<Ping>(message.body));
+}
+
 TEST(Codec, AnAnswerOfAnEarlierFormatNamesTheWayOut) {
   const auto frame = decode_client_frame(from_hex("0802200939010000000000000040038a01023200").value(), share("abc"));
   const auto error = std::get<Error>(std::get<Answer>(frame.value().body));
@@ -137,7 +143,7 @@ TEST(Codec, AnotherVersionIsNamed) {
   const auto decoded = decode_message(header, nullptr);
   ASSERT_FALSE(decoded);
   EXPECT_EQ(decoded.error().code, Errc::kFormat);
-  EXPECT_NE(decoded.error().text.find("version 1;"), std::string::npos) << decoded.error().text;
+  EXPECT_NE(decoded.error().text.find("format 1;"), std::string::npos) << decoded.error().text;
 }
 
 TEST(Codec, AnUnknownKindIsNamed) {
