@@ -11,6 +11,7 @@
 #include <filesystem>
 #include <random>
 
+#include "cluster/core/node.h"
 #include "daemon/cli/common/conflict_search.h"
 #include "daemon/cli/common/mounts.h"
 #include "daemon/cli/common/session.h"
