@@ -149,7 +149,7 @@ class Exporting(ExportTest):
         self.assertEqual(os.listdir(self.export(data, ATTENTION, "photos/large is left out") + "/photos"), [])
         self.assertEqual(read(self.export(data, DONE, options=["--also", whole]) + "/photos/large"), LARGE)
         write(data + "/FORMAT", "kinfs data 99\n")
-        self.export(data, REFUSED, "unknown format")
+        self.export(data, REFUSED, "written in format 99")
 
     def a_damaged_database_is_named(self, whole, suffix):
         """The files of the local folder lie in another database, so they must come out, under any name."""
