@@ -175,7 +175,6 @@ struct Pong {
   std::int64_t wall_ms = 0;                    // the sender's clock
   std::uint64_t owes_you = 0;                  // rows and blocks that go to the receiver
   bool is_short_of_room = false;               // see upkeep/room.h
-  std::uint32_t given_percent = 0;             // Node::given() of the sender
   std::uint32_t needs_stamp = 0;               // changes when the sender needs fewer trees
   bool grants_leases = false;                  // the sender takes an AskLease
 };
@@ -327,6 +326,7 @@ struct ComparePartitions {
 };
 struct ComparePartitionsReply {
   std::vector<std::uint32_t> differing;  // indexes of the sums that are different at the sender, or not known there
+  std::vector<std::uint32_t> incomplete = {};  // indexes of the sums of rows of which the sender may lack some
 };
 /// Asks for the items of a partition after the key `after`, in the leaves whose sums differ (item_sum.h).
 struct CompareItems {

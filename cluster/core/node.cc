@@ -261,11 +261,7 @@ std::vector<NodeId> Node::owners(std::uint16_t partition) const {
   return {list.begin(), list.end()};
 }
 
-bool Node::has_rows(std::uint16_t partition) const {
-  const auto& node = *parts_;
-  return knows_members() && node.ring.placement.reading().keeps(self(), ItemKind::kRow, partition) &&
-         !node.disk.lacks(partition);
-}
+bool Node::has_rows(std::uint16_t partition) const { return knows_members() && parts_->disk.has_rows(partition); }
 
 bool Node::keeps_all_files() const {
   return std::ranges::all_of(parts_->ring.placement.active(), [this](const auto& entry) {
@@ -344,7 +340,10 @@ CatchUp Node::catch_up(std::int64_t since_ms) {
   return out;
 }
 
-bool Node::lacks_blocks() const { return parts_->disk.lacks_blocks(); }
+bool Node::lacks_blocks() const { return parts_->disk.is_refilling(); }
+bool Node::may_lack_blocks() const { return parts_->disk.lacks_blocks(); }
+std::set<NodeId> Node::not_compared_with() const { return parts_->disk.not_compared(); }
+double Node::refilled() const { return parts_->anti_entropy.taken(); }
 std::optional<std::vector<BlockKey>> Node::missed_blocks() const { return parts_->anti_entropy.missed_blocks(); }
 
 bool Node::idle() const {

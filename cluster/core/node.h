@@ -163,11 +163,16 @@ class Node {
   void forget_lost();
   /// Damaged rows that wait for an owner which is away, or cannot read them either.
   std::size_t rows_waiting() const;
-  /// Partitions in which rows may be missing, until they have been compared with all other owners
-  /// (storage/disk/damage.h).
+  /// Partitions in which rows may be missing, until other hosts have given them (disk/own_disk.h).
   std::size_t incomplete() const;
-  /// Whether blocks may be missing, until they have been compared with all other members.
+  /// Whether blocks may be missing after a loss, or in a first copy, until the hosts in reach have given them.
   bool lacks_blocks() const;
+  /// The share of that work that is done, 0 to 1.
+  double refilled() const;
+  /// The roaming hosts that may have changes which this host has lost, and has not fetched from others.
+  std::set<NodeId> not_compared_with() const;
+  /// Like lacks_blocks(), but also after a boot that has shown no loss.
+  bool may_lack_blocks() const;
   /// Blocks that this roaming host lacks nevertheless, since the host that listed them could not read them. Has at most
   /// kMostMissed; there may be more then. After a start, a roaming host does not know them until it has compared.
   std::optional<std::vector<BlockKey>> missed_blocks() const;

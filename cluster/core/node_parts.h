@@ -94,7 +94,7 @@ struct NodeParts : Core {
   VolumeTable volumes{{run, ring, disk, effects, net}};
   Heartbeat heartbeat{
       {run, ring, disk, backlog, guards, net}, membership, volumes, horizon, anti_entropy, contacts, tree_refs};
-  Transition transition{{run, ring}, membership, anti_entropy, replication, reads, blocks, gate};
+  Transition transition{{run, ring, disk}, membership, anti_entropy, replication, reads, blocks, gate};
   ForwardsTaken forwards_taken;
   Admission admission{{run, ring, disk}, membership, replication, reads, blocks, forwarder};
   DeferredMessages deferred{{run}, admission};

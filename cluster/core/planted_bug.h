@@ -157,6 +157,16 @@ enum class PlantedBug : std::uint32_t {
   kForgetLostNames,       // a start forgets the directories that have lost their names without a word
   kForgetSpared,          // a journal sends a row although it has spared some of its blocks
   kSendCarriedToo,        // a carrier sends the entries that their writer is sending too
+  kChangeAwaitsLaptops,   // a change of members waits for a laptop that is away
+  kLaptopsOwn,            // the laptops become owners when the only server is lost
+  kRefillFromAll,         // a new server or disk needs the rows of each laptop
+  kLaptopsFillEachOther,  // the first copy of a laptop needs the other laptops
+  kAlarmAfterBoot,        // a server is incomplete after a boot until it has compared with each laptop
+  kRestoreFromAll,        // a damaged row waits for each laptop
+  kAwaitIdleLaptop,       // a laptop shows no rows to a new server while it has unsent changes
+  kServeUnfilled,         // a host that nobody gives the data takes itself for complete
+  kTrustIncomplete,       // two hosts that lack rows make each other complete
+  kForgetUncompared,      // a new server or disk reclaims blocks before it has met each laptop
   // The simulator's mounts have these (tests/sim/mount_bugs.h).
   kDropSiblings,    // a put discards all versions that its mount knows
   kLoseMoved,       // a save under the old name of a moved file discards that file

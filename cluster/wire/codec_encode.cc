@@ -298,7 +298,6 @@ struct BodyWriter {
     p->set_wall_ms(in.wall_ms);
     p->set_owes_you(in.owes_you);
     p->set_is_short_of_room(in.is_short_of_room);
-    p->set_given_percent(in.given_percent);
     p->set_needs_stamp(in.needs_stamp);
   }
   void operator()(wire::NodeHeader* out, const Gossip& in) {
@@ -427,6 +426,7 @@ struct BodyWriter {
   void operator()(wire::NodeHeader* out, const ComparePartitionsReply& in) {
     auto* reply = out->mutable_compare_partitions_reply();
     for (const auto index : in.differing) reply->add_differing(index);
+    for (const auto index : in.incomplete) reply->add_incomplete(index);
   }
   void operator()(wire::NodeHeader* out, const CompareItems& in) {
     auto* compare = out->mutable_compare_items();

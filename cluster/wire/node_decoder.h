@@ -50,7 +50,8 @@ class NodeDecoder : public ClientDecoder {
       case wire::NodeHeader::kComparePartitions:
         return compare_partitions(in.compare_partitions());
       case wire::NodeHeader::kComparePartitionsReply:
-        return ComparePartitionsReply{indexes(in.compare_partitions_reply().differing(), kMaxSums)};
+        return ComparePartitionsReply{indexes(in.compare_partitions_reply().differing(), kMaxSums),
+                                      indexes(in.compare_partitions_reply().incomplete(), kMaxSums)};
       case wire::NodeHeader::kCompareItems:
         return compare_items(*in.mutable_compare_items());
       case wire::NodeHeader::kCompareItemsReply:
@@ -169,7 +170,6 @@ class NodeDecoder : public ClientDecoder {
     out.grants_leases = in.grants_leases();
     out.owes_you = in.owes_you();
     out.is_short_of_room = in.is_short_of_room();
-    out.given_percent = std::min(in.given_percent(), 100u);
     out.needs_stamp = in.needs_stamp();
     return out;
   }

@@ -432,6 +432,8 @@ Bytes encode_meta(const NodeMeta& meta) {
   p.set_horizon(meta.horizon.value);
   p.set_age_ms(meta.age_ms);
   p.set_incomplete(meta.incomplete);
+  p.set_is_refilling(meta.is_refilling);
+  for (const auto node : meta.not_compared) p.add_not_compared(static_cast<std::uint64_t>(node));
   p.set_run(meta.run);
   p.set_layout_number(meta.layout_number);
   for (const auto& m : meta.members) {
@@ -470,6 +472,8 @@ Result<NodeMeta> decode_meta(ByteView bytes) {
   meta.horizon = {p.horizon()};
   meta.age_ms = p.age_ms();
   meta.incomplete = p.incomplete();
+  meta.is_refilling = p.is_refilling();
+  for (const auto node : p.not_compared()) meta.not_compared.insert(NodeId{node});
   meta.run = std::move(*p.mutable_run());
   meta.layout_number = p.layout_number();
   for (auto& m : *p.mutable_member()) {

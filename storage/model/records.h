@@ -92,6 +92,10 @@ struct NodeMeta {
   /// A bit for each partition, the lowest of each byte first: rows may be missing here that other owners have. If it is
   /// not empty, blocks may be too, also if no bit is set.
   Bytes incomplete;
+  bool is_refilling = false;  // the blocks of `incomplete` follow rows that were missing; else they are only in doubt
+  /// Roaming hosts that were away while this host took its rows from others. They may have rows and blocks that it
+  /// lacks.
+  std::set<NodeId> not_compared;
   ContactBook contacts;
   Bans bans;  // see cluster/core/members/bans.h
   DotDates dates;

@@ -184,7 +184,7 @@ inline std::vector<Message> sample_messages() {
       Pong{},
       Pong{true, {}, 1ull << 40, true},
       Pong{false, {}, 0, false, 1'766'000'000'000},
-      Pong{false, {}, 0, false, 0, 3, true, 42, 7},
+      Pong{false, {}, 0, false, 0, 3, true, 7},
       Pong{false, {NodeId{7}, NodeId{0x1234567890abcdef}}},
       Gossip{{member, announced}, true},
       Gossip{},
@@ -214,7 +214,7 @@ inline std::vector<Message> sample_messages() {
       Refusal{{Errc::kBusy, "later"}},
       ComparePartitions{{{ItemKind::kRow, 0, 3, md5("a")}, {ItemKind::kBlock, kPartitions - 1, 1ull << 40, md5("b")}}},
       ComparePartitions{},
-      ComparePartitionsReply{{0, 7}},
+      ComparePartitionsReply{{0, 7}, {2, 7}},
       CompareItems{ItemKind::kRow, 5, "", std::vector<std::uint64_t>(kLeaves)},
       CompareItems{ItemKind::kBlock, 5, "after", std::vector<std::uint64_t>(kLeaves, 1ull << 63)},
       CompareItemsReply{{1, kLeaves - 1}, {{"k", md5("d")}, {Bytes("k\0", 2), {}}}, false, "last"},
@@ -373,7 +373,7 @@ struct Dump {
   std::string operator()(const Ping& v) const { return (v.from ? all(*v.from) : "ping") + all(v.rests); }
   std::string operator()(const Pong& v) const {
     return all(v.full, v.grants_leases, v.reaches, v.owes, v.lacks, static_cast<std::uint64_t>(v.wall_ms), v.owes_you,
-               v.is_short_of_room, v.given_percent, v.needs_stamp);
+               v.is_short_of_room, v.needs_stamp);
   }
   std::string operator()(const Gossip& v) const {
     return all(v.members, v.reply, v.horizons, v.covers_all_floors, v.dates_sum, v.dates.sum()) +
@@ -429,7 +429,7 @@ struct Dump {
   }
   std::string operator()(const Item& v) const { return all(v.key, v.digest); }
   std::string operator()(const ComparePartitions& v) const { return all(v.sums); }
-  std::string operator()(const ComparePartitionsReply& v) const { return all(v.differing); }
+  std::string operator()(const ComparePartitionsReply& v) const { return all(v.differing, v.incomplete); }
   std::string operator()(const CompareItems& v) const {
     return fmt::format("{}/{} ", static_cast<int>(v.kind), v.partition) + all(v.after, v.leaves);
   }

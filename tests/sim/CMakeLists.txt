@@ -15,7 +15,7 @@ add_library(kinfs_simulation STATIC
 target_sources(kinfs_simulation PRIVATE verdict.cc scenario_files.cc disk_truth.cc copy_checker.cc scenario_copies.cc
                                         decay.cc cases.cc crowding.cc scenario_room.cc)
 target_sources(kinfs_simulation PRIVATE project.cc)
-target_sources(kinfs_simulation PRIVATE settings.cc office.cc)
+target_sources(kinfs_simulation PRIVATE settings.cc office.cc nat_workload.cc)
 target_link_libraries(kinfs_simulation PUBLIC kinfs_codec kinfs_mem_store kinfs_host kinfs_control
                       PRIVATE spdlog::spdlog)
 add_executable(kinfs-sim main.cc)
@@ -123,6 +123,8 @@ scenario_finds(152_members_change_beside_a_full_host await-full-host)
 scenario_finds(153_last_copies_wait_for_room leave-last-copies)
 scenario_finds(132_a_loss_outlasts_restarts keep-loss-quiet)
 scenario_finds(170_a_folder_has_one_name leave-old-names skip-row-index)
+scenario_finds(180_a_new_disk_keeps_old_blocks_for_an_absent_laptop forget-uncompared refill-from-all)
+scenario_finds(181_two_new_disks_prove_nothing trust-incomplete)
 scenario_finds(171_git_ignores_siblings skip-row-index)
 
 # Random runs of one kind, and the planted bugs that they must find.
@@ -190,6 +192,10 @@ random_runs(leases --leases SEEDS 1..50 MORE_SEEDS 51..100 SEARCH 1..2000
                  lease-from-answer lease-while-asleep small-circle renew-for-ever
             MORE_BUGS relay-before-holders skip-comparison keep-term)
 random_runs(mutex --mutex SEEDS 1..50 MORE_SEEDS 51..100 SEARCH 1..1000 MORE_BUGS contest-without-vote)
+random_runs(nat --nat SEEDS 1..20 MORE_SEEDS 21..100 SEARCH 1..200
+            BUGS change-awaits-laptops laptops-own refill-from-all laptops-fill-each-other alarm-after-boot
+                 await-idle-laptop serve-unfilled
+            MORE_BUGS restore-from-all)
 # Laptops that travel together, and clusters of more than eight hosts.
 random_runs(members_on_5 --members --hosts 5 SEEDS 181..240)
 random_runs(trips_on_4 --files --days --roaming --hosts 4 SEEDS 1..30 SEARCH 1..200 BUGS leave-late-edits)

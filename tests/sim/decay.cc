@@ -185,7 +185,7 @@ void Decay::replace_any_disk() {
 void Decay::await_copying() {
   const auto is_whole = [this](std::size_t host) {
     return world_.node(host).knows_members() && world_.node(host).incomplete() == 0 &&
-           !world_.node(host).lacks_blocks();
+           !world_.node(host).may_lack_blocks();
   };
   for (int looks = 0; looks < 1200; ++looks) {
     world_.run_until(world_.now_us() + 100'000);

@@ -25,6 +25,7 @@
 #include "sim/mixed_workload.h"
 #include "sim/mount_bugs.h"
 #include "sim/mutex_workload.h"
+#include "sim/nat_workload.h"
 #include "sim/scenario.h"
 #include "sim/workload.h"
 #include "sim/writer_workload.h"
@@ -178,6 +179,16 @@ const std::map<std::string, PlantedBug> kBugs{
     {"reap-without-absent", PlantedBug::kReapWithoutAbsent},
     {"give-graves-back", PlantedBug::kGiveGravesBack},
     {"usual-quorums", PlantedBug::kUsualQuorums},
+    {"change-awaits-laptops", PlantedBug::kChangeAwaitsLaptops},
+    {"laptops-own", PlantedBug::kLaptopsOwn},
+    {"refill-from-all", PlantedBug::kRefillFromAll},
+    {"laptops-fill-each-other", PlantedBug::kLaptopsFillEachOther},
+    {"alarm-after-boot", PlantedBug::kAlarmAfterBoot},
+    {"restore-from-all", PlantedBug::kRestoreFromAll},
+    {"await-idle-laptop", PlantedBug::kAwaitIdleLaptop},
+    {"serve-unfilled", PlantedBug::kServeUnfilled},
+    {"trust-incomplete", PlantedBug::kTrustIncomplete},
+    {"forget-uncompared", PlantedBug::kForgetUncompared},
     {"leave-own-files", PlantedBug::kLeaveOwnFiles},
     {"mix-own-files", kMixOwnFiles},
     {"take-own-files", kTakeOwnFiles},
@@ -225,6 +236,7 @@ RunResult run(const RunOptions& options) {
   if (options.locks) return run_locks(options);
   if (options.leases) return run_leases(options);
   if (options.mutex) return run_mutex(options);
+  if (options.nat) return run_behind_nat(options);
   if (options.power) return run_documents(options);
   if (options.imports) return with_writers({}, options);
   if (options.days) return with_days({}, options);
@@ -276,7 +288,7 @@ int check_floors(const RunOptions& options, const Totals& totals) {
     fmt::print("the name was taken {:.1f} times per seed; 10 are the least\n", totals.mean(totals.lines));
     return totals.seeds >= 20 && totals.mean(totals.lines) < 10 ? 1 : 0;
   }
-  if (options.locks || options.leases) {
+  if (options.locks || options.leases || options.nat) {
     fmt::print("{:.1f} reads were checked per seed; 20 are the least\n", totals.mean(totals.lines));
     return totals.seeds >= 20 && totals.mean(totals.lines) < 20 ? 1 : 0;
   }
@@ -413,6 +425,7 @@ void add_kinds_of_runs(CLI::App& app, RunOptions& options) {
   app.add_flag("--locks", options.locks, "programs count under locks in mounts")->excludes(files);
   app.add_flag("--leases", options.leases, "programs look at each change of other mounts at once")->excludes(files);
   app.add_flag("--mutex", options.mutex, "programs take turns by making and removing a name")->excludes(files);
+  app.add_flag("--nat", options.nat, "one server, and laptops that reach only it; one is away")->excludes(files);
   app.add_option("--hosts", options.hosts, "so many in each run; roaming ones also meet away from the others")
       ->check(CLI::Range(2, 64));
   app.add_flag("--no-leases", options.no_leases, "hosts read by quorum in each run, not in a third of them");

@@ -333,6 +333,8 @@ Result<void> Scenario::fault(const std::string& what, std::size_t host) {
     clock_ = cluster::HlcClock();  // the programs of that host start anew too
   } else if (what == "empty") {
     world_->empty_disk(host);
+  } else if (what == "new-disk") {
+    world_->renew_disk(host);
   } else {
     return bad("no such command");
   }
@@ -375,16 +377,17 @@ Result<void> Scenario::change(const std::string& what, std::size_t host, std::si
   using Change = cluster::ChangeMemberRequest::Change;
   const bool roams = what == "join-roaming" || what == "admit-roaming";
   const bool joins = what == "join" || what == "admit" || roams;
-  const std::map<std::string, Change> changes{
-      {"leave", Change::kLeave}, {"dismiss", Change::kLeave}, {"excuse", Change::kExcuse}, {"roam", Change::kRoam},
-      {"stay", Change::kStay},   {"recall", Change::kStay},   {"release", Change::kRoam}};
+  const std::map<std::string, Change> changes{{"leave", Change::kLeave},   {"dismiss", Change::kLeave},
+                                              {"excuse", Change::kExcuse}, {"roam", Change::kRoam},
+                                              {"stay", Change::kStay},     {"recall", Change::kStay},
+                                              {"release", Change::kRoam},  {"give-up-on", Change::kExcuse}};
   cluster::Request request = cluster::AdmitRequest{world_->member(host), roams};
   if (const auto change = changes.find(what); change != changes.end()) {
     request = cluster::ChangeMemberRequest{world_->member(host).name, change->second, true, 1, ""};
   } else if (!joins) {
     return bad("no such command");
   }
-  if (what == "excuse") world_->up(host) ? world_->give_up(host) : world_->lose_for_good(host);
+  if (what == "excuse" || what == "give-up-on") world_->up(host) ? world_->give_up(host) : world_->lose_for_good(host);
   auto answer = ask(by, request);
   const auto is_busy = [&] {
     const auto* error = answer ? std::get_if<Error>(&*answer) : nullptr;
@@ -400,7 +403,8 @@ Result<void> Scenario::change(const std::string& what, std::size_t host, std::si
     return bad("the change was refused: " + (error != nullptr ? error->text : "no answer"));
   }
   if (joins) world_->join(host, std::move(admitted->members));
-  if (what.starts_with("admit") || what == "dismiss" || what == "recall" || what == "release") return {};
+  if (what.starts_with("admit") || what == "dismiss" || what == "recall" || what == "release" || what == "give-up-on")
+    return {};
   const auto done = [&] {
     for (std::size_t h = 0; h < world_->hosts(); ++h) {
       const bool counts = world_->up(h) && !world_->given_up(h) && !world_->is_cut(h, by);
@@ -729,7 +733,7 @@ Result<void> Scenario::whole(std::size_t host) {
   const auto until_us = world_->now_us() + kWithinUs;
   while (world_->now_us() < until_us) {
     const auto& node = world_->node(host);
-    if (node.incomplete() == 0 && !node.lacks_blocks()) return {};
+    if (node.incomplete() == 0 && !node.may_lack_blocks()) return {};
     world_->run_until(world_->now_us() + 10'000);
   }
   return bad("it still says that something may be missing");

@@ -45,11 +45,13 @@
 //   fill HOST ... | free HOST ...       its disk refuses all writes, or has room again; see also scenario_room.h
 //   damage KEY on HOST                  its copy of the row cannot be read any more
 //   back-up HOST | restore HOST | empty HOST   its disk; the process is to be started anew on it
+//   new-disk HOST                       as empty, and its configuration names the present members
 //   clock HOST MINUTES                  ahead of what time it is
 //   restore-clock HOST                  to the time of its backup; it has no battery, and `clock HOST 0` is its NTP
 //   join HOST via HOST | leave HOST via HOST | excuse HOST via HOST   and that change comes to its end
 //   admit HOST via HOST | dismiss HOST via HOST    as join and leave, and the change may still be under way
 //   recall HOST via HOST | release HOST via HOST   as stay and roam, likewise
+//   give-up-on HOST via HOST            as excuse, likewise
 //   join-roaming HOST via HOST | roam HOST via HOST | stay HOST via HOST    with roaming hosts
 //   admit-roaming HOST via HOST         as join-roaming, and the first copy may still be under way
 //   ban HOST via HOST                   reports it as stolen; it goes on running until `recover`

@@ -415,6 +415,7 @@ class Joiners {
     world_.retire_who_left();
     if (members.empty()) return;
     std::shuffle(members.begin(), members.end(), world_.random());
+    fill_vacancy(members.front());
     const bool all_at_once = world_.chance() < 0.5;
     for (std::size_t i = 0; i < others.size() && (i == 0 || all_at_once); ++i) {
       const auto host = others[i];
@@ -431,6 +432,13 @@ class Joiners {
     const bool may_change = world_.now_us() < kLoadUs && members.size() > 2;
     if (may_change && !(steals_ && steal(members.back())) && world_.chance() < 0.3) change(members);
     again(world_.between(100'000, slow_ ? 5'000'000 : 1'500'000));
+  }
+  /// A person makes a laptop the server when no other near host is left.
+  void fill_vacancy(std::size_t host) {
+    if (!world_.up(host) || !world_.node(host).layouts().is_vacant(world_.node(host).layouts().head())) return;
+    const auto stay = cluster::ChangeMemberRequest::Change::kStay;
+    world_.request(host, cluster::ChangeMemberRequest{world_.member(host).name, stay, false, 1, ""}, 3000,
+                   [](const std::optional<cluster::Answer>&) {});
   }
   void change(const std::vector<std::size_t>& members) {
     using Change = cluster::ChangeMemberRequest::Change;

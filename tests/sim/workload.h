@@ -27,6 +27,7 @@ struct RunOptions {
   bool locks = false;    // see lock_workload.h
   bool leases = false;   // see lease_workload.h
   bool mutex = false;    // see mutex_workload.h
+  bool nat = false;      // see nat_workload.h
   std::size_t hosts = 0;   // see with_hosts(); 0: as the kind of run chooses
   bool no_leases = false;  // hosts take no read leases; else they do in two of three runs
   bool roaming = false;    // with files: some hosts roam; else they do in two of five runs

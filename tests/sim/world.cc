@@ -98,8 +98,7 @@ bool World::roams(std::size_t host) const {
     return host < end && host >= end - options_.roaming;
   const auto* node = up(host) ? hosts_[host].node : any_member();
   if (node == nullptr) return false;
-  return layout_of(node->layouts().head())->roams(node_id(host)) ||
-         layout_of(node->layouts().reading(node_id(host)))->roams(node_id(host));
+  return node->roams(node_id(host)) || layout_of(node->layouts().reading(node_id(host)))->roams(node_id(host));
 }
 
 std::size_t World::write_quorum() const {

@@ -42,9 +42,12 @@ class Backlog : Uses<Run, const Ring, const OwnDisk> {
   bool has_news() const {
     return ring_.roams() && disk_.store.hint_count(kJournal) > 0 && !run_.bug(PlantedBug::kPassJournalBy);
   }
-  /// Whether that row may reach `node` by the journal alone. A roaming host can have those that are not in it.
-  bool holds_back(const RowKey& key, NodeId node) const {
-    return has_news() && (!ring_.placement.head().roams(node) || disk_.store.has_hint(kJournal, key));
+  /// Whether that row may reach `node` by the journal alone. A roaming host can have those that are not in it, and
+  /// so can a host that `lacks_rows`: it would otherwise wait for as long as somebody works here.
+  bool holds_back(const RowKey& key, NodeId node, bool lacks_rows = false) const {
+    const bool gets_others =
+        ring_.placement.head().roams(node) || (lacks_rows && !run_.bug(PlantedBug::kAwaitIdleLaptop));
+    return has_news() && (!gets_others || disk_.store.has_hint(kJournal, key));
   }
   /// The journal has brought something to the others, or has nothing for them.
   void journal_moves() { journal_moved_ms_ = run_.now.mono_ms; }

@@ -136,7 +136,6 @@ struct PeerView {
   std::optional<std::int64_t> clock_ahead_ms = {};
   std::uint64_t pongs = 0;          // that it has sent since this node started
   std::uint64_t owes_us = 0;        // Pong::owes_you, as it said last
-  std::uint32_t given_percent = 0;  // see Pong
   bool is_unasked = false;          // this node rests, and the peer has answered the last probe
   std::uint32_t format = kFormatNumber;  // as it said last; a peer with another one counts as away
 };

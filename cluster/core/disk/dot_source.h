@@ -14,6 +14,7 @@
 #include <cstdint>
 #include <optional>
 #include <random>
+#include <set>
 #include <span>
 #include <unordered_map>
 #include <utility>
@@ -97,11 +98,21 @@ class DotSource {
   /// Sets the partitions in which rows may be missing, and returns the record to save. Blocks may be missing still.
   NodeMeta with_incomplete(Only<OwnDisk>, const Bytes& partitions) {
     meta_.incomplete = partitions.empty() ? kBlocksAlone : partitions;
+    meta_.is_refilling = true;
     return meta_;
   }
   /// Notes that no block is missing, and returns the record to save. Call it when no row is missing.
   NodeMeta with_all_blocks(Only<OwnDisk>) {
     meta_.incomplete.clear();
+    meta_.is_refilling = false;
+    return meta_;
+  }
+  /// Whether rows are missing, or were, and their blocks have not all come yet.
+  bool is_refilling() const { return meta_.is_refilling || lacks_any(); }
+  /// See NodeMeta::not_compared.
+  const std::set<NodeId>& not_compared() const { return meta_.not_compared; }
+  NodeMeta with_not_compared(Only<OwnDisk> /*caller*/, std::set<NodeId> nodes) {
+    meta_.not_compared = std::move(nodes);
     return meta_;
   }
   /// Whether the disk is sure to have everything that earlier starts wrote.

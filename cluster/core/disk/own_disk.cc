@@ -46,31 +46,74 @@ void OwnDisk::has_older_disk() {
   if (run_.config.compare_interval_ms != 0) dots.lacks_all();
 }
 
-std::optional<NodeMeta> OwnDisk::has_what_they_have(const std::set<NodeId>& nodes) {
+std::set<NodeId> OwnDisk::not_compared() const {
+  auto out = dots.not_compared();
+  std::erase_if(out, [this](NodeId node) { return !ring_.placement.history().waits_for(node); });
+  return out;
+}
+
+NodeMeta OwnDisk::leave_out(const std::set<NodeId>& nodes) {
+  auto all = not_compared();
+  if (!ring_.roams()) all.insert(nodes.begin(), nodes.end());  // a roaming host decides on nothing that is forgotten
+  return dots.with_not_compared(this, std::move(all));
+}
+
+bool OwnDisk::has_taken_rows(Shard shard) const {
+  const auto& placement = ring_.placement;
+  const auto is_done = [&](NodeId node) {
+    return node == run_.config.self || compared_.contains(node) || !placement.history().waits_for(node);
+  };
+  if (std::ranges::all_of(placement.keepers(ItemKind::kRow, shard), is_done)) return true;
+  if (run_.bug(ring_.roams() ? PlantedBug::kLaptopsFillEachOther : PlantedBug::kRefillFromAll)) return false;
+  const auto is_spare = [&](NodeId node) { return is_done(node) || placement.history().can_go_without(node); };
+  return from_complete_[shard] && std::ranges::all_of(placement.others_with(shard, run_.config.self), is_spare);
+}
+
+std::optional<NodeMeta> OwnDisk::has_what_they_have(const std::map<NodeId, Shards>& nodes) {
   if (!dots.lacks_any()) return std::nullopt;
-  compared_.insert(nodes.begin(), nodes.end());
-  Bytes left;
-  for (const auto p : ring_.placement.shards()) {
-    if (!dots.lacks(p) || !ring_.keeps(ItemKind::kRow, p)) continue;
-    const auto others = ring_.placement.others_with(p, run_.config.self);
-    const bool all = std::all_of(others.begin(), others.end(), [&](NodeId node) { return compared_.contains(node); });
-    if (!all) name_partition(left, partition_of(p));
+  for (const auto& [node, complete] : nodes) {
+    compared_.insert(node);
+    for (Shard shard = 0; shard < kShards; ++shard) {
+      if (!complete[shard] && !complete[partition_of(shard)]) continue;
+      from_complete_.set(shard);
+      if (ring_.placement.owns(node, shard)) from_owner_.set(shard);
+    }
   }
+  Bytes left;
+  bool needs_laptops = false;
+  for (const auto shard : ring_.placement.shards()) {
+    if (!dots.lacks(shard) || !ring_.keeps(ItemKind::kRow, shard)) continue;
+    if (has_taken_rows(shard)) {
+      needs_laptops |= !from_owner_[shard];
+    } else {
+      name_partition(left, partition_of(shard));
+    }
+  }
+  std::set<NodeId> laptops;
+  for (const auto node : ring_.placement.hosts()) {
+    if (needs_laptops && ring_.placement.history().can_go_without(node) && !blocks_compared_.contains(node))
+      laptops.insert(node);
+  }
+  (void)leave_out(laptops);
   return dots.with_incomplete(this, left);
 }
 
 std::optional<NodeMeta> OwnDisk::has_their_blocks(const std::set<NodeId>& nodes) {
-  if (!dots.lacks_blocks()) return std::nullopt;
+  std::optional<NodeMeta> out;
+  auto left = not_compared();
+  std::erase_if(left, [&](NodeId node) { return nodes.contains(node); });
+  if (left != dots.not_compared()) out = dots.with_not_compared(this, left);
+  if (!dots.lacks_blocks()) return out;
   blocks_compared_.insert(nodes.begin(), nodes.end());
-  const auto& hosts = ring_.placement.hosts();
-  // Roaming hosts are often away. They count only if they have the only other copies.
-  const bool needs_roaming =
-      ring_.placement.history().changing() || (ring_.placement.head().replicas() == 1 && !ring_.roams());
-  const bool all = std::all_of(hosts.begin(), hosts.end(), [&](NodeId node) {
-    return node == run_.config.self || blocks_compared_.contains(node) ||
-           (!needs_roaming && ring_.placement.head().roams(node));
-  });
-  if (!all || dots.lacks_any()) return std::nullopt;
+  const auto& history = ring_.placement.history();
+  // Roaming hosts count only if they have the only other copies. Then those in reach do, and at least one after a loss.
+  const bool needs_laptops = !ring_.roams() && (ring_.placement.head().replicas() == 1 || !left.empty());
+  const bool needs_absent = (dots.is_refilling() && blocks_compared_.empty()) || run_.bug(PlantedBug::kAlarmAfterBoot);
+  const auto is_due = [&](NodeId node) {
+    if (node == run_.config.self || blocks_compared_.contains(node) || !history.waits_for(node)) return false;
+    return !history.can_go_without(node) || (needs_laptops && (needs_absent || ring_.peers.healthy(node)));
+  };
+  if (dots.lacks_any() || std::ranges::any_of(ring_.placement.hosts(), is_due)) return out;
   return dots.with_all_blocks(this);
 }
 
@@ -81,7 +124,7 @@ bool OwnDisk::has_what_is_in_reach(std::uint16_t partition) const {
     if (!compared_.contains(node)) return false;
     some = true;
   }
-  return some;
+  return some && from_complete_[partition];
 }
 
 }  // namespace kinfs::cluster

@@ -1,6 +1,12 @@
 // The contents of this node's disk, and the rows and blocks that it may lack. All writes go through Effects.
+//
+// A host that lacks rows takes them from all other owners, and from at least one host that lacks none. It waits for no
+// roaming host beyond that. If no owner was complete, the roaming hosts that were away are *not compared with*: a
+// change that only they have is invisible until they return, and this host reaps and reclaims nothing until then.
+// Nothing comes back from the dead, since no tombstone has gone without them (upkeep/reaper.h).
 #pragma once
 
+#include <bitset>
 #include <map>
 #include <optional>
 #include <set>
@@ -54,8 +60,25 @@ class OwnDisk : Uses<Run, const Ring> {
   Hlc floor(std::uint16_t partition) const { return run_.bug(PlantedBug::kNoFloor) ? Hlc{} : dots.floor(partition); }
   /// Whether rows of that partition may be missing here. Then a row that is not here may still be at the other owners.
   bool lacks(std::uint16_t partition) const { return dots.lacks(partition) && !run_.bug(PlantedBug::kReadIncomplete); }
+  /// Whether this node keeps the rows of that partition by the layout that it reads by, and lacks none.
+  bool has_rows(std::uint16_t partition) const {
+    return ring_.placement.reading().keeps(run_.config.self, ItemKind::kRow, partition) && !lacks(partition);
+  }
   /// Whether blocks may be missing here that other owners have.
   bool lacks_blocks() const { return dots.lacks_blocks() && !run_.bug(PlantedBug::kCountRowsAlone); }
+  /// Whether there is evidence for that. After a boot, a host only doubts its blocks, and compares them quietly. If the
+  /// configuration lists the hosts, a new disk may look the same.
+  bool is_refilling() const {
+    const bool trusts_boots = run_.config.members_grow && !run_.bug(PlantedBug::kAlarmAfterBoot);
+    return lacks_blocks() && (dots.is_refilling() || !trusts_boots);
+  }
+  /// The members that this node has not compared with, as the head of this file explains.
+  std::set<NodeId> not_compared() const;
+  bool has_compared_with_all() const { return not_compared().empty() || run_.bug(PlantedBug::kForgetUncompared); }
+  /// Whether `node` may have blocks that this disk has lost.
+  bool may_lack_blocks_of(NodeId node) const { return lacks_blocks() || dots.not_compared().contains(node); }
+  /// A row was restored without these roaming hosts. Returns the record to save.
+  NodeMeta leave_out(const std::set<NodeId>& nodes);
   /// Whether this node serves its clients alone in that partition: it roams, and has all rows. While the members
   /// change, one that begins to roam does not do so yet, and one that ends it still does.
   bool works_alone(std::uint16_t partition) const {
@@ -73,20 +96,26 @@ class OwnDisk : Uses<Run, const Ring> {
   /// Other nodes may have rows of that partition with dots of this node that it does not have itself: later dots must
   /// not cover these.
   void vouch_no_more(std::uint16_t partition) { (void)dots.erases(partition); }
-  /// Anti-entropy has taken over all that `nodes` have. Returns a record to save, if any.
-  std::optional<NodeMeta> has_what_they_have(const std::set<NodeId>& nodes);
+  using Shards = std::bitset<kShards>;
+  /// Anti-entropy has taken over all rows of these nodes, each of which lacked none in the shards beside it. Returns a
+  /// record to save, if any.
+  std::optional<NodeMeta> has_what_they_have(const std::map<NodeId, Shards>& nodes);
   /// The same for their blocks.
   std::optional<NodeMeta> has_their_blocks(const std::set<NodeId>& nodes);
   /// Whether has_what_they_have() was called for `node` since this start.
   bool has_compared_with(NodeId node) const { return compared_.contains(node); }
-  /// Whether this node has all rows of the partition that the healthy other owners have, and there is such an owner.
+  /// Whether this node has all rows of the partition that the healthy other owners have, and those of a complete host.
   bool has_what_is_in_reach(std::uint16_t partition) const;
 
  private:
+  bool has_taken_rows(Shard shard) const;
+
   std::map<RowKey, Row> saved_now_;
   mutable std::set<RowKey> damaged_;  // since take_damaged()
   std::set<NodeId> compared_;         // see has_compared_with()
   std::set<NodeId> blocks_compared_;  // see has_their_blocks()
+  Shards from_complete_;              // taken from a host that lacked no rows there
+  Shards from_owner_;                 // and that was an owner
 };
 
 }  // namespace kinfs::cluster

@@ -14,8 +14,8 @@
 // what they miss, as owners are, but no write and no read waits for them.
 //
 // By that rule hosts may *roam*, too. A roaming host is no part of the ring. It keeps all rows, and all blocks that it
-// has room for, and serves its own clients from them (OwnDisk::works_alone). The others are *near hosts*. If all hosts
-// were to roam, all are near.
+// has room for, and serves its own clients from them (OwnDisk::works_alone). The others are *near hosts*. All hosts are
+// near in a record that has no other ones; only stored layouts of earlier formats are used that way.
 //
 // Larger clusters go by the rule kFilesEverywhere. Each host keeps all rows of files (model/shard.h), and the same N
 // near hosts own all of them, so that a read lease needs only these. Keys and blocks stay on the ring.

@@ -48,6 +48,10 @@ bool is_near(const LayoutRecord& record, NodeId node) {
   return is_member(record, node) && !record.roles.at(node).roams;
 }
 
+bool has_near_host(const LayoutRecord& record) {
+  return std::ranges::any_of(record.roles, [&](const auto& entry) { return is_near(record, entry.first); });
+}
+
 template <class T>
 auto& of(T& tracker, LayoutHistory::Step step) {
   if (step == LayoutHistory::Step::kAcked) return tracker.acked;
@@ -181,7 +185,7 @@ LayoutId LayoutHistory::floor() const {
 }
 
 const LayoutRecord& LayoutHistory::reading(NodeId self) const {
-  if (changing() && missing(Step::kSynced).empty()) return head_;
+  if (changing() && !is_vacant(head_) && missing(Step::kSynced).empty()) return head_;
   const LayoutRecord* latest = nullptr;
   const bool joins = !cluster::is_member(base_, self);
   for (const auto& [node, tracker] : trackers_) {
@@ -327,28 +331,35 @@ bool LayoutHistory::waits_for(NodeId node) const {
 }
 
 bool LayoutHistory::can_go_without(NodeId node) const {
-  const auto all = active();
-  const auto roams = [node](const auto* record) {
-    return cluster::is_member(*record, node) && !is_near(*record, node);
-  };
-  if (!std::ranges::all_of(all, roams)) return false;
-  const bool knows_base = trackers_.contains(node) && is_active(trackers_.at(node).acked);
-  std::uint32_t near = 0, staying = 0, lost = 0;
-  bool knows_one = false;
-  for (const auto& [other, role] : base_.roles) {
-    if (!is_near(base_, other)) continue;
-    ++near;
-    lost += is_excused(head_, other) ? 1 : 0;
-    if (!std::ranges::all_of(all, [host = other](const auto* record) { return is_near(*record, host); })) continue;
-    ++staying;
-    knows_one |= knows_base || role.part_said <= base_.roles.at(node).part_said;
+  const auto is_near_in = [node](const auto* record) { return is_near(*record, node); };
+  return is_member(node) && has_near_host(base_) && std::ranges::none_of(active(), is_near_in);
+}
+
+bool LayoutHistory::is_vacant(const LayoutRecord& record) const {
+  return !has_near_host(record) && has_near_host(base_);
+}
+
+LayoutRecord LayoutHistory::with_former_owners(LayoutRecord record) const {
+  for (const auto& [node, role] : base_.roles) {
+    if (is_near(base_, node)) record.roles[node] = role;
   }
-  return staying > 0 && (staying == near || knows_one) && 2 * lost <= std::min(near, base_.replicas);
+  return record;
+}
+
+bool LayoutHistory::has_near_host_besides(NodeId node) const {
+  const auto is_other = [&](const auto& entry) { return entry.first != node && is_near(head_, entry.first); };
+  return std::ranges::any_of(head_.roles, is_other);
+}
+
+bool LayoutHistory::fills_itself(NodeId node) const {
+  const auto gives = [this](const auto& entry) { return is_near(base_, entry.first) && waits_for(entry.first); };
+  return is_member(node) && !cluster::is_member(base_, node) && has_near_host(base_) &&
+         (can_go_without(node) || std::ranges::none_of(base_.roles, gives));
 }
 
 bool LayoutHistory::settle(Step last) {
   for (auto record = records_.rbegin(); record != records_.rend(); ++record) {
-    if (!all_did(last, record->first) || !stands_alone(record->first)) continue;
+    if (is_vacant(record->second) || !all_did(last, record->first) || !stands_alone(record->first)) continue;
     begin_at(LayoutRecord(record->second));
     return true;
   }

@@ -18,8 +18,11 @@
 //  - turned to *reading* by the head when all have synced it.
 // When all members read by the head, it becomes the base, and the layouts before it are forgotten. A tracker names its
 // layout, so the steps begin anew with a later head. A host that is away delays nothing but the end of the change. A
-// host that will never return is excused, and nothing waits for it. A roaming host takes the steps too, but most
-// changes end without it (can_go_without).
+// host that will never return is excused, and nothing waits for it. A roaming host owns nothing, so it takes no
+// steps, unless it leaves or becomes a near host (can_go_without).
+//
+// A record is *vacant* if it leaves no near host, as when the only server is excused. It never becomes the base, so the
+// change goes on until a near host comes. Roaming hosts could not own the data instead: they may never meet.
 //
 // The history merges as a state-based CRDT (Shapiro et al. 2011, section 3.1): in any order, any number of times.
 //
@@ -84,9 +87,17 @@ class LayoutHistory {
   std::set<NodeId> missing(Step step) const;
   /// Whether `node` is a member in an active layout, and not excused.
   bool waits_for(NodeId node) const;
-  /// Whether the change can end while `node` is away: it roams in each active layout, so it owns nothing and lacks
-  /// nothing. It is needed if it may have last copies, or might know none of the near hosts that stay.
+  /// Whether changes end without `node`: it stays a member, and roams in each active layout that has it.
   bool can_go_without(NodeId node) const;
+  /// Whether `node` joins, and no step gives it the data: it roams, or all near hosts of the base are lost. It then
+  /// fetches the data as a host with a new disk does (OwnDisk).
+  bool fills_itself(NodeId node) const;
+  /// Whether an active record has no near host, although the base has one.
+  bool is_vacant(const LayoutRecord& record) const;
+  /// Returns a vacant record with the near hosts of the base, which stay its owners.
+  LayoutRecord with_former_owners(LayoutRecord record) const;
+  /// Whether the head has another near host than `node`.
+  bool has_near_host_besides(NodeId node) const;
   /// Makes the latest layout by which all members read the base, even if more has changed since. Returns whether the
   /// base changed. `last` is the step that members must have done.
   bool settle(Step last = Step::kRead);

@@ -114,8 +114,7 @@ Pong Heartbeat::pong(NodeId to) const {
   }
   out.is_short_of_room = ring_.is_short_of_room();
   out.needs_stamp = refs_.needs_stamp();
-  out.given_percent = static_cast<std::uint32_t>(100 * anti_entropy_.given());
-  out.lacks = disk_.dots.lacks_any() || disk_.lacks_blocks();
+  out.lacks = disk_.dots.lacks_any() || disk_.is_refilling();
   out.grants_leases = run_.config.leases;
   out.wall_ms = run_.now.wall_ms;
   return out;

@@ -278,6 +278,11 @@ void Membership::change(const Asker& asker, const ChangeMemberRequest& request) 
   // Excusing is allowed while many changes wait: it ends the waiting.
   error = request.change == Change::kExcuse ? objection_to_excuse(*node, request.force) : too_many();
   if (!error && request.change == Change::kLeave && *node == run_.config.self) error = objection_to_leave();
+  if (!error && request.change == Change::kLeave && !history().has_near_host_besides(*node)) {
+    error = refused("no other server could take over the data of " + name_of(*node) +
+                    ". First let a new server join with `kinfs invite`, or make a laptop the server with `kinfs nodes "
+                    "NAME --roaming no`");
+  }
   if (!error && (goes || (turns && !share.roams)) && *node == run_.config.self &&
       disk_.store.hint_count(kWithheld) != 0) {
     error = refused(
@@ -318,7 +323,13 @@ void Membership::make(const std::optional<Asker>& asker, NodeId node, Role role,
   auto rule = role.roams ? PlacementRule::kRowsEverywhere : kCommonRule;
   const auto hosts = ring_.placement.head().hosts() + (is_new ? 1 : 0);
   if (rule_for(hosts, run_.config.rule) == PlacementRule::kFilesEverywhere) rule = PlacementRule::kFilesEverywhere;
-  making_->history.change({{node, role}}, rule);
+  Roles changed{{node, role}};
+  for (auto [other, share] : run_.bug(PlantedBug::kLaptopsOwn) ? roles : Roles()) {
+    share.roams = false;
+    share.share_said = run_.now_said(share.share_said);
+    if (!history().has_near_host_besides(node)) changed.emplace(other, share);
+  }
+  making_->history.change(changed, rule);
   making_->saved_by = save();
 }
 
@@ -368,6 +379,7 @@ Answer Membership::said_of(const Spreading& made) const {
 
 void Membership::set_layouts(LayoutHistory next, const std::vector<Member>& members) {
   if (ring_.adopt(this, std::move(next), members)) effects_.say_members();
+  if (history().fills_itself(run_.config.self) && !run_.bug(PlantedBug::kServeUnfilled)) disk_.dots.lacks_all();
 }
 
 void Membership::adopt(LayoutHistory next, const std::vector<Member>& members) {
@@ -460,7 +472,8 @@ bool Membership::tells_of_lost_start(const std::vector<Member>& members) const {
          });
 }
 
-/// A roaming host may have changed the members on top of a layout that the others have dropped without it.
+/// A roaming host may have changed the members on top of a layout that the others have dropped without it. And a new
+/// server or disk may have got its layouts from a laptop that had not heard of another one.
 void Membership::repeat_overtaken_changes(LayoutHistory& merged) const {
   if (merged.base().id == history().base().id || run_.bug(PlantedBug::kDropOvertaken)) return;
   const auto& roles = merged.head().roles;
@@ -474,7 +487,8 @@ void Membership::repeat_overtaken_changes(LayoutHistory& merged) const {
       // A host that it has let in may have let in others.
       const bool was_away =
           roles.contains(author) ? merged.is_member(author) && roles.at(author).roams : lost.contains(author);
-      if (was_away && !ring_.bans.has(author)) has_more |= lost.emplace(node, role).second;
+      const bool is_forgotten = role.roams && !roles.contains(node) && cluster::is_member(history().base(), node);
+      if ((was_away || is_forgotten) && !ring_.bans.has(author)) has_more |= lost.emplace(node, role).second;
     }
   }
   if (!lost.empty()) merged.change(lost);

@@ -17,12 +17,17 @@ void Transition::tick() {
   // Other nodes must not hear of an older state than the one this node goes by (LayoutHistory::reading).
   if (!membership_.on_disk()) return;
   membership_.settle(run_.bug(PlantedBug::kDropBeforeRead) ? Step::kSynced : Step::kRead);
-  if (!history.changing() || !history.waits_for(self)) return;
+  if (!history.changing() || !history.waits_for(self) || history.can_go_without(self)) return;
+  if (history.is_vacant(history.head())) return;
+  const auto is_awaited = [&](NodeId node) { return history.can_go_without(node) && !ring_.peers.healthy(node); };
+  if (run_.bug(PlantedBug::kChangeAwaitsLaptops) && std::ranges::any_of(ring_.placement.hosts(), is_awaited)) return;
   if (!history.has(self, Step::kAcked)) {
     if (is_drained()) membership_.say(Step::kAcked);
   } else if (!history.has(self, Step::kSynced)) {
     const bool may_begin = all(Step::kAcked) || run_.bug(PlantedBug::kSyncBeforeAcked);
-    if (may_begin && anti_entropy_.give_all()) membership_.say(Step::kSynced);
+    // A new owner would take a part of the rows for all of them.
+    const bool has_rows = !disk_.dots.lacks_any() || history.fills_itself(self);
+    if (may_begin && has_rows && anti_entropy_.give_all()) membership_.say(Step::kSynced);
   } else if (!history.has(self, Step::kRead)) {
     const bool may_turn = all(Step::kSynced) || run_.bug(PlantedBug::kReadBeforeSynced);
     if (may_turn && !reads_.goes_by_another(ring_.placement.reading().id())) membership_.say(Step::kRead);

@@ -15,7 +15,7 @@
 
 namespace kinfs::cluster {
 
-class Transition : Uses<const Run, const Ring> {
+class Transition : Uses<const Run, const Ring, const OwnDisk> {
  public:
   Transition(Uses shared, Membership& membership, AntiEntropy& anti_entropy, const Replication& writes,
              const ReadCoordinator& reads, const BlockCoordinator& blocks, const WriteGate& gate)

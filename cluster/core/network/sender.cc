@@ -65,6 +65,7 @@ Message Sender::stamped(Message message) {
   message.is_compressed = has_contents && ring_.is_far(message.to);
   // If the configuration lists the hosts, a new or older disk may look like one after a power cut.
   message.lacks_rows = run_.config.members_grow ? disk_.dots.lacks_any() : disk_.dots.lacks_blocks();
+  message.lacks_rows |= disk_.dots.not_compared().contains(message.to);
   return message;
 }
 

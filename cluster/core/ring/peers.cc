@@ -373,7 +373,6 @@ std::vector<PeerView> Peers::view() const {
                    peer.clock_ahead_ms,
                    peer.pongs,
                    said.owes_you,
-                   said.given_percent,
                    rests_ && !peer.is_asked,
                    peer.format});
     out.back().reached_by = reached_by(id);

@@ -45,7 +45,9 @@ void Placement::set(LayoutHistory history) {
   std::map<LayoutId, std::shared_ptr<const Layout>> layouts;
   for (const auto* record : history_.active()) {
     auto known = layouts_.extract(record->id);
-    if (known) {
+    if (history_.is_vacant(*record)) {  // its owners change with the base
+      layouts.emplace(record->id, std::make_shared<const Layout>(history_.with_former_owners(*record)));
+    } else if (known) {
       layouts.insert(std::move(known));
     } else {
       layouts.emplace(record->id, make(*record));

@@ -173,6 +173,9 @@ void BlockCoordinator::ask_next(std::uint64_t id) {
     auto owners = ring_.placement.owners(partition_of(op.key.volume, block_partition_key(op.key)));
     if (std::ranges::any_of(owners, std::bind_front(&Ring::is_full, &ring_)))  // any host may keep it for them
       owners.assign(ring_.placement.hosts().begin(), ring_.placement.hosts().end());
+    for (const auto node : disk_.not_compared()) {
+      if (!contains(owners, node)) owners.push_back(node);
+    }
     const bool lost = OwnerQuorum{owners, static_cast<std::uint32_t>(owners.size())}.met_by(op.without);
     if (lost && lost_.size() < kMostLost) lost_.insert(op.key);
     net_.answer(id, op.asker,

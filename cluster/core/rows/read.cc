@@ -269,11 +269,12 @@ bool ReadCoordinator::has_replica(const UnderWay& op) const {
     const auto have_answered = std::all_of(others.begin(), others.end(), [&](NodeId node) {
       return std::any_of(op.found.begin(), op.found.end(), [&](const Found& f) { return f.node == node && !f.lacks; });
     });
-    return have_answered || disk_.has_what_is_in_reach(shard);
+    if (have_answered || disk_.has_what_is_in_reach(shard)) return true;
   }
   const auto& history = ring_.placement.history();
   const auto role = history.head().roles.find(run_.config.self);
-  if (!op.keeps || is_member(history.base(), run_.config.self) || role == history.head().roles.end()) {
+  if ((!op.keeps && !disk_.lacks(shard)) || is_member(history.base(), run_.config.self) ||
+      role == history.head().roles.end()) {
     return op.has_all;
   }
   const auto admitted_by = role->second.part_said.by;

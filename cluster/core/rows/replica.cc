@@ -185,7 +185,8 @@ void Replica::read_row(const Message& message, const ReadRow& read) {
   const auto origin = run_.new_id();
   const ReturnTo to{message.from, message.id};
   const auto partition = shard_of(read.key.volume, read.key.partition_key);
-  if (backlog_.holds_back(read.key, message.from) && !read.to_restore) return refuse(origin, to, not_out_yet());
+  if (backlog_.holds_back(read.key, message.from, message.lacks_rows) && !read.to_restore)
+    return refuse(origin, to, not_out_yet());
   if (backlog_.withholding.covers(read.key)) return reply(origin, to, ReadRowReply{.lacks = true});
   auto row = disk_.row(read.key);
   if (!row) return refuse(origin, to, std::move(row).error());

@@ -182,9 +182,10 @@ bool AntiEntropy::leaves() const {
          (ring_.roams() && std::ranges::any_of(ring_.placement.active(), is_near));
 }
 
+/// Whether this host is about to be given what it will own.
 bool AntiEntropy::joins() const {
-  const auto& base = ring_.placement.history().base().roles;
-  return !base.contains(run_.config.self);
+  const auto& history = ring_.placement.history();
+  return !history.base().roles.contains(run_.config.self) && !history.can_go_without(run_.config.self);
 }
 
 /// This disk may have lost or missed blocks, and a host that goes without blocks offers none by itself.
@@ -259,6 +260,7 @@ void AntiEntropy::tick() {
   advance_pass();
   const bool all_sums = pass_->next == pass_->places.size();
   for (auto& [node, peer] : peers_) step(node, peer, all_sums);
+  note_progress();
   const bool ended =
       all_sums && std::all_of(peers_.begin(), peers_.end(), [](const auto& entry) { return entry.second.done(); });
   if (ended && sync_all()) end_pass();
@@ -361,6 +363,58 @@ void AntiEntropy::end_giving() {
   obstacle_.reset();
 }
 
+void AntiEntropy::note_progress() {
+  constexpr double kShareOfRows = 0.2;
+  if (pass_->aim != Aim::kEqual || pass_->next < pass_->places.size() || peers_.empty()) return;
+  auto least = 1.0;
+  for (const auto& [node, peer] : peers_) {
+    if (!peer.sums.empty() || !peer.compared.empty()) return;
+    const auto open = static_cast<double>(peer.differing.size() + peer.walks.size());
+    if (open > 0) least = std::min(least, 1 - open / static_cast<double>(peer.differed));
+  }
+  const auto share = pass_->rows_alone ? kShareOfRows * least : kShareOfRows + (1 - kShareOfRows) * least;
+  taken_ = disk_.is_refilling() ? std::max(taken_, share) : 0;
+}
+
+/// Whether all items have come that `node` held back in the first pass of those that it has held any back in.
+bool AntiEntropy::has_brought_held(NodeId node) {
+  const auto held = peers_.at(node).held.value_or(std::set<Bytes>());
+  auto& left = still_held_.try_emplace(node, held).first->second;
+  std::erase_if(left, [&](const Bytes& key) { return !held.contains(key); });
+  return left.empty() && still_held_.erase(node) != 0;
+}
+
+void AntiEntropy::end_comparing() {
+  const auto now_ms = run_.now.mono_ms;
+  interrupted_ms_ = 0;
+  if (!pass_->rows_alone) run_.count(&Counters::compare_passes);
+  surrender_is_next_ = true;
+  std::erase_if(pass_->with,
+                [&](NodeId n) { return !peers_.contains(n) || pass_->not_taken.contains(n) || !has_brought_held(n); });
+  std::map<NodeId, OwnDisk::Shards> complete;
+  for (const auto node : pass_->with) complete[node] = peers_.at(node).complete;
+  if (pass_->with_empty) effects_.save_record(disk_.has_what_they_have(complete));
+  if (pass_->with_empty && !pass_->rows_alone) {
+    effects_.save_record(disk_.has_their_blocks(pass_->with));
+    for (const auto node : pass_->with) {
+      if (!peers_.at(node).held) taken_since_ms_[node] = pass_->began_ms;
+    }
+  }
+  std::erase_if(not_read_, [this](const auto& entry) {
+    const auto [node, at_ms] = entry.second;
+    return disk_.put_at(entry.first) != 0 || has_taken(node, at_ms + 1);
+  });
+  started_ |= pass_->rows_alone;
+  if (pass_->rows_alone && !pass_->with.empty()) {  // the blocks follow
+    next_pass_ms_ = now_ms;
+    wanted_.merge(pass_->with);
+  }
+  if (wanted_.empty() && !pass_->left_over.empty()) {
+    next_pass_ms_ = now_ms + (disk_.lacks_blocks() ? kSoonMs : kAgainMs);
+  }
+  wanted_.merge(pass_->left_over);
+}
+
 void AntiEntropy::end_pass() {
   const auto now_ms = ended_ms_ = run_.now.mono_ms;
   switch (pass_->aim) {
@@ -371,28 +425,7 @@ void AntiEntropy::end_pass() {
       }
       break;
     case Aim::kEqual:
-      interrupted_ms_ = 0;
-      if (!pass_->rows_alone) run_.count(&Counters::compare_passes);
-      surrender_is_next_ = true;
-      std::erase_if(pass_->with, [&](NodeId n) { return !peers_.contains(n) || pass_->not_taken.contains(n); });
-      if (pass_->with_empty) effects_.save_record(disk_.has_what_they_have(pass_->with));
-      if (pass_->with_empty && !pass_->rows_alone) {
-        effects_.save_record(disk_.has_their_blocks(pass_->with));
-        for (const auto node : pass_->with) taken_since_ms_[node] = pass_->began_ms;
-      }
-      std::erase_if(not_read_, [this](const auto& entry) {
-        const auto [node, at_ms] = entry.second;
-        return disk_.put_at(entry.first) != 0 || has_taken(node, at_ms + 1);
-      });
-      started_ |= pass_->rows_alone;
-      if (pass_->rows_alone && !pass_->with.empty()) {  // the blocks follow
-        next_pass_ms_ = now_ms;
-        wanted_.merge(pass_->with);
-      }
-      if (wanted_.empty() && !pass_->left_over.empty()) {
-        next_pass_ms_ = now_ms + (disk_.lacks_blocks() ? kSoonMs : kAgainMs);
-      }
-      wanted_.merge(pass_->left_over);
+      end_comparing();
       break;
     case Aim::kGiveAll:
       end_giving();
@@ -432,6 +465,7 @@ void AntiEntropy::begin_pass(Aim aim) {
     for (const auto node : std::exchange(wanted_, {})) {
       if (!ring_.peers.healthy(node)) continue;
       pass_->with.insert(node);
+      pass_->with_empty |= disk_.may_lack_blocks_of(node);
       pass_->with_empty |= may_have_last_copies(node) || (!ring_.placement.head().roams(node) && !missed_blocks());
       // That peer may still think that this host goes without some blocks, and so offers none of them (left_out_).
       pass_->with_empty |= !ring_.roams() && !ring_.placement.head().roams(node) && !has_taken(node, went_without_ms_);
@@ -528,7 +562,7 @@ bool AntiEntropy::concerns(const Place& place, NodeId peer) const {
     return peer_wants || (gives_up && ring_.placement.owns(peer, partition));
   }
   return ring_.wants_all(run_.config.self, kind, partition) &&
-         (peer_wants || disk_.lacks_blocks() || may_have_last_copies(peer));
+         (peer_wants || disk_.may_lack_blocks_of(peer) || may_have_last_copies(peer));
 }
 
 /// Gathers the sums of the partitions; of what this node does not own, the rows' clocks too.
@@ -627,6 +661,10 @@ void AntiEntropy::compared(const Response<ComparePartitionsReply>& got) {
     for (const auto& sum : sums) lacks(got.from, {sum.kind, sum.partition});
     return leave_over(got);
   }
+  for (std::uint32_t i = 0; i < sums.size(); ++i) {
+    const bool is_complete = !std::ranges::binary_search(got->incomplete, i) || run_.bug(PlantedBug::kTrustIncomplete);
+    if (sums[i].kind == ItemKind::kRow && is_complete) peer.complete.set(sums[i].partition);
+  }
   for (const auto index : got->differing) {
     if (index >= sums.size()) break;
     const auto kind = sums[index].kind;
@@ -638,6 +676,7 @@ void AntiEntropy::compared(const Response<ComparePartitionsReply>& got) {
       continue;
     }
     peer.differing.emplace_back(kind, partition);
+    ++peer.differed;
   }
 }
 

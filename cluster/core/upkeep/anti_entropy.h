@@ -10,6 +10,10 @@
 // Both sides make passes, so a node does not ask about its empty partitions. Only the first pass after a start asks
 // about all of them, since this disk may have been emptied without the others noticing.
 //
+// A host that lacks rows or blocks fetches them in such passes (own_disk.h). A busy peer holds back what its journal or
+// its hints are about to bring, and may never be idle. So a pass counts once all has come that the first one was
+// denied.
+//
 // A pass that gives all (Aim::kGiveAll) belongs to a change of members (layout_history.h). It covers all data here,
 // owned or not, and compares it with the reachable owners in the head. It counts for an owner that lacks nothing at the
 // end, has synced everything, and has not lost anything since the pass began. The owners need not all be up at one
@@ -92,6 +96,8 @@ class AntiEntropy : Uses<Run, const Ring, OwnDisk, const Backlog, Effects, Netwo
   const std::optional<Obstacle>& obstacle() const { return obstacle_; }
   /// The share of the data here that give_all() has gone through, 0 to 1.
   double given() const;
+  /// The share of the rows and blocks of other hosts that this node has fetched while it refills, 0 to 1.
+  double taken() const { return taken_; }
 
  private:
   using Place = std::pair<ItemKind, std::uint16_t>;
@@ -114,6 +120,9 @@ class AntiEntropy : Uses<Run, const Ring, OwnDisk, const Backlog, Effects, Netwo
   };
   struct Peer {
     std::size_t places = 0;              // to compare with this peer
+    std::size_t differed = 0;            // of these
+    OwnDisk::Shards complete;            // the peer lacks no rows in these
+    std::optional<std::set<Bytes>> held;  // it has held items back; the keys of those that are not here at all
     std::vector<PartitionSum> sums;      // not sent yet
     std::vector<PartitionSum> compared;  // sent, and not answered
     OpenCalls asked;
@@ -169,6 +178,7 @@ class AntiEntropy : Uses<Run, const Ring, OwnDisk, const Backlog, Effects, Netwo
     bool only_theirs = false;  // a fetch of an item that is not here
     bool gift = false;
     std::size_t row_bytes = 0;  // its part of Peer::row_window
+    Bytes key = {};             // of a fetched item
   };
 
   void leave_over(NodeId node, bool lacks = true, bool took_all = false);
@@ -208,6 +218,9 @@ class AntiEntropy : Uses<Run, const Ring, OwnDisk, const Backlog, Effects, Netwo
   bool is_sure_of(NodeId node) const;
   void surrender_what_others_have();
   Pacer& pacer_of(NodeId node, ItemKind kind);
+  void note_progress();
+  bool has_brought_held(NodeId node);
+  void end_comparing();
   void end_pass();
   void compared(const Response<ComparePartitionsReply>& got);
   void synced(const Response<SyncStoreReply>& got);
@@ -255,6 +268,8 @@ class AntiEntropy : Uses<Run, const Ring, OwnDisk, const Backlog, Effects, Netwo
   std::optional<Pass> pass_;
   std::set<NodeId> wanted_;                        // peers for the next pass
   std::map<NodeId, std::int64_t> taken_since_ms_;  // all rows and blocks that the peer had at that time are here
+  std::map<NodeId, std::set<Bytes>> still_held_;   // Peer::held of each pass since the first
+  double taken_ = 0;
   std::set<NodeId> rows_wanted_;
   std::map<NodeId, std::int64_t> rows_since_ms_;
   bool was_for_rows_ = false;                      // the last pass; any other one that is due comes next

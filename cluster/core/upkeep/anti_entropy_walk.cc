@@ -257,7 +257,7 @@ void AntiEntropy::leave_reclaimed(NodeId node, Walk& walk) {
     return;
   if (ring_.roams()) return walk.give.clear();
   if (run_.bug(PlantedBug::kSkipLaptopBlocks)) walk.fetch.clear();
-  if (disk_.lacks_blocks()) return;
+  if (disk_.may_lack_blocks_of(node)) return;
   std::optional<BlockKey> span;
   std::optional<std::set<Digest256>> referenced;
   const auto left = std::erase_if(walk.fetch, [&](const Bytes& name) {
@@ -361,7 +361,10 @@ bool AntiEntropy::end_exchange(const Exchange& exchange, const Outcome& got) {
   if (got) return true;
   const auto [kind, shard] = exchange.place;
   if (kind == ItemKind::kRow && got.error->code == Errc::kNoSpace && spares_rows(got.from, shard)) return false;
-  leave_over(got, !exchange.only_theirs, exchange.gift || got.error->code == Errc::kCorrupt);
+  const bool is_held = pass_->aim == Aim::kEqual && !exchange.gift && got.error->code == Errc::kBusy;
+  if (is_held && !peer.held) peer.held.emplace();
+  if (is_held && peer.held && exchange.only_theirs) peer.held->insert(exchange.key);
+  leave_over(got, !exchange.only_theirs, exchange.gift || is_held || got.error->code == Errc::kCorrupt);
   lacks(got.from, exchange.place);
   return false;
 }
@@ -373,8 +376,10 @@ void AntiEntropy::fetch(NodeId node, Walk& walk, const Bytes& key) {
     auto row_key = parse_row_key(key);
     if (!row_key) return;
     const auto here = disk_.row(*row_key);
-    const auto exchange = begin_exchange(
-        node, {.place = walk.place, .only_theirs = here && here->empty(), .row_bytes = peer.row_window.fetch_bytes()});
+    const auto exchange = begin_exchange(node, {.place = walk.place,
+                                                .only_theirs = here && here->empty(),
+                                                .row_bytes = peer.row_window.fetch_bytes(),
+                                                .key = key});
     net_.calls.ask(peer.exchanges, node, ReadRow{*row_key}, terms(),
                    std::bind_front(&AntiEntropy::row_fetched, this, exchange, *row_key));
   } else {
@@ -383,7 +388,7 @@ void AntiEntropy::fetch(NodeId node, Walk& walk, const Bytes& key) {
     const auto is_asked_for = [&](const auto& other) { return other.second.fetching.contains(*block_key); };
     if (ring_.lags(node) && std::ranges::any_of(peers_, is_asked_for)) return leave_over(node, false);
     peer.fetching.insert(*block_key);
-    const auto exchange = begin_exchange(node, {.place = walk.place, .only_theirs = true});
+    const auto exchange = begin_exchange(node, {.place = walk.place, .only_theirs = true, .key = key});
     net_.block_sender.fetch(peer.exchanges, node, {*block_key, /*with_age=*/true}, terms(),
                             std::bind_front(&AntiEntropy::block_fetched, this, exchange, *block_key));
   }
@@ -556,6 +561,7 @@ void AntiEntropy::compare_partitions(const Message& message, const ComparePartit
   for (std::uint32_t i = 0; i < theirs.sums.size(); ++i) {
     const auto& sum = theirs.sums[i];
     if (sums_.of(sum.kind, sum.partition) != sum) reply.differing.push_back(i);
+    if (sum.kind == ItemKind::kRow && !disk_.has_rows(sum.partition)) reply.incomplete.push_back(i);
   }
   net_.send(run_.new_id(), message.from, message.id, ring_.patience_ms(message.from), std::move(reply));
 }

@@ -28,7 +28,7 @@ bool Reaper::is_first(std::uint16_t partition) const {
 
 /// Rows that this disk has lost may go from laptop to laptop.
 bool Reaper::may_be_absent(NodeId keeper, Shard shard) const {
-  if (disk_.lacks(shard) && !run_.bug(PlantedBug::kReapWithoutAbsent)) return false;
+  if ((disk_.lacks(shard) || !disk_.has_compared_with_all()) && !run_.bug(PlantedBug::kReapWithoutAbsent)) return false;
   return !ring_.placement.owns(keeper, shard) && !run_.bug(PlantedBug::kReapOnlyTogether);
 }
 

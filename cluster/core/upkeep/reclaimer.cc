@@ -33,7 +33,9 @@ std::vector<NodeId> Reclaimer::away() const {
 }
 
 /// A disk that has lost rows may have lost references for members that are away.
-bool Reclaimer::bears_absence() const { return contacts_.are_kept() && !disk_.dots.lacks_any(); }
+bool Reclaimer::bears_absence() const {
+  return contacts_.are_kept() && !disk_.dots.lacks_any() && disk_.has_compared_with_all();
+}
 
 bool Reclaimer::may_go_on() const {
   const auto& history = ring_.placement.history();

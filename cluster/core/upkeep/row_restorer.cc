@@ -61,6 +61,11 @@ void RowRestorer::ask(std::vector<NodeId> others) {
   const auto& history = ring_.placement.history();
   restoring_->is_damaged_elsewhere |= std::erase_if(others, [&](NodeId n) { return !history.waits_for(n); }) != 0;
   const auto healthy = [this](NodeId node) { return ring_.peers.healthy(node); };
+  std::erase_if(others, [&](NodeId node) {
+    const bool is_spare = !healthy(node) && history.can_go_without(node) && !run_.bug(PlantedBug::kRestoreFromAll);
+    if (is_spare) restoring_.value().left_out.insert(node);
+    return is_spare;
+  });
   if (others.empty()) return ask_keepers();
   if (!std::all_of(others.begin(), others.end(), healthy)) return give_up();
   const CallTerms terms{.id = run_.new_id()};
@@ -81,6 +86,7 @@ void RowRestorer::answered(const Response<ReadRowReply>& got) {
   // The row is damaged there as well, or may have been among the rows that were lost there.
   restoring_->is_damaged_elsewhere |= !got || got->lacks;
   if (got) {
+    restoring_->has_complete_answer |= !got->lacks;
     RowPage state;
     if (!got->row.empty()) state.rows.emplace_back(restoring_->key.sort_key, got->row);
     restoring_->states.emplace_back(std::move(state), horizon_.believed(got->floor));
@@ -90,6 +96,7 @@ void RowRestorer::answered(const Response<ReadRowReply>& got) {
 }
 
 void RowRestorer::end() {
+  if (!restoring_->left_out.empty() && !restoring_->has_complete_answer) return give_up();
   std::vector<FlooredPage> pages;
   for (const auto& [page, floor] : restoring_->states) pages.push_back({&page, floor});
   auto merged = reconcile(pages, disk_.dots.dates());
@@ -108,6 +115,7 @@ void RowRestorer::end() {
     batch.rows.emplace_back(restored.key, std::move(merged.rows.front().second));
   }
   const auto shard = shard_of(restored.key.volume, restored.key.partition_key);
+  (void)disk_.leave_out(restored.left_out);
   batch.meta = disk_.dots.erases(shard);
   sums_.doubt(ItemKind::kRow, shard);  // what the damaged bytes had added to them, nobody knows
   const auto origin = run_.new_id();

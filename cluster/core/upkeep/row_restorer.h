@@ -5,7 +5,8 @@
 // could lack that write, and would count as this node's copy in reads. While an owner is away, the row stays damaged
 // and is tried again later; other owners serve its reads and coordinate its puts.
 //
-// If no other owner can read the row, the hosts that keep it without a vote are asked (layout.h).
+// If no other owner can read the row, the hosts that keep it without a vote are asked (layout.h). Roaming hosts that
+// are away are left out, if another host answers that lacks no rows. They then count as not compared with (own_disk.h).
 //
 // The states are merged with the floors of the owners that sent them (reaper.h). The floor here does not count, since a
 // version that cannot be read was not removed. Dots that this node makes later do not vouch for the dots in the damaged
@@ -46,6 +47,8 @@ class RowRestorer : Uses<Run, const Ring, OwnDisk, Effects, Network> {
     std::vector<std::pair<RowPage, Hlc>> states;
     bool is_damaged_elsewhere = false;
     bool has_asked_keepers = false;
+    bool has_complete_answer = false;
+    std::set<NodeId> left_out;
   };
   void begin(RowKey key);
   void ask(std::vector<NodeId> others);

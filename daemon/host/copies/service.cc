@@ -73,7 +73,7 @@ void CopyService::look() {
     peer.suspected |= !is_member();  // members answer no other host
     if (!peer.suspected && peer.owes_us != 0) receiving_ms_ = now_ms;
   }
-  if (node.lacks_blocks() || node.incomplete() != 0 || node.layouts().changing()) receiving_ms_ = now_ms;
+  if (node.may_lack_blocks() || node.incomplete() != 0 || node.layouts().changing()) receiving_ms_ = now_ms;
   words_.say(word());
   words_.look(peers);
   for (const auto& file_id : parts_.damage.take_changed()) watch_.suspect(file_id);
@@ -130,7 +130,7 @@ CopyWord CopyService::word() const {
   out.has_rows = node.incomplete() == 0 && !node.layouts().changing();
   const auto missed = node.missed_blocks();
   if (!missed) return out;
-  out.has_blocks = out.has_rows && watch_.has_counted() && !node.lacks_blocks() && !node.room().is_short &&
+  out.has_blocks = out.has_rows && watch_.has_counted() && !node.may_lack_blocks() && !node.room().is_short &&
                    out.lacked_files == 0 && missing.size() < CopyWord::kMostNamed &&
                    (out.damaged.empty() || !node.roams(node.self()));
   if (!out.has_blocks) return out;

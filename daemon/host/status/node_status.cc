@@ -62,10 +62,8 @@ std::vector<Status::Host> hosts_of(const cluster::Node& node, cluster::Time now,
 }
 
 Status::OwnCopy own_copy_of(const cluster::Node& node) {
-  std::uint32_t percent = 100;
-  for (const auto& peer : node.peers()) {
-    if (node.roams(node.self()) && !node.has_first_copy()) percent = std::min({percent, 99u, peer.given_percent});
-  }
+  const bool is_copying = node.roams(node.self()) && (!node.has_first_copy() || node.lacks_blocks());
+  const auto percent = is_copying ? std::min(99U, static_cast<std::uint32_t>(100 * node.refilled())) : 100;
   auto room = node.room();
   // Status::Disk tells of the room of a near host. A new host may not know yet that it roams.
   if (!node.roams(node.self())) room = {.is_short = room.is_deferred, .is_deferred = room.is_deferred};
