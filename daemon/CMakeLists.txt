@@ -15,7 +15,7 @@ add_library(kinfs_host STATIC host/commands.cc host/host.cc host/name_feed.cc ho
             host/past/mass_changes.cc host/past/pressure.cc host/checkpoint.cc host/seeding.cc host/tree/row_index.cc
             host/past/shared_blocks.cc host/past/snapshot_care.cc)
 target_sources(kinfs_host PRIVATE base/problem.cc base/status.cc host/status/attention.cc host/status/clocks.cc
-               host/status/node_status.cc)
+               host/status/node_status.cc host/status/unsent.cc)
 target_sources(kinfs_host PRIVATE host/past/fork_log.cc)
 target_sources(kinfs_host PRIVATE host/tree/folder_trail.cc host/tree/pattern_audit.cc)
 target_sources(kinfs_host PRIVATE host/copies/census.cc host/copies/count.cc host/copies/damage_log.cc
@@ -45,7 +45,7 @@ target_sources(kinfs_daemon PRIVATE serve/first_members.cc serve/line.cc serve/r
                serve/metrics.cc find/address_book.cc find/beacon.cc find/peer_finder.cc serve/scrub_place.cc)
 target_sources(kinfs_daemon PRIVATE base/key_calls.cc base/status_json.cc base/remains.cc serve/salvage.cc)
 target_sources(kinfs_daemon PRIVATE base/disk_note.cc serve/local_health.cc serve/lost_folders.cc)
-target_sources(kinfs_daemon PRIVATE serve/disk_watch.cc base/old_mounts.cc)
+target_sources(kinfs_daemon PRIVATE serve/disk_watch.cc base/old_mounts.cc find/last_seen.cc)
 target_link_libraries(kinfs_daemon PRIVATE PkgConfig::PROMETHEUS PUBLIC kinfs_rocks_store)
 
 # Keys and tokens, as the daemon and the command line both see them.

@@ -345,6 +345,7 @@ CatchUp Node::catch_up(std::int64_t since_ms) {
 }
 
 bool Node::lacks_blocks() const { return parts_->disk.lacks_blocks(); }
+std::set<NodeId> Node::not_compared_with() const { return {}; }
 std::optional<std::vector<BlockKey>> Node::missed_blocks() const { return parts_->anti_entropy.missed_blocks(); }
 
 bool Node::idle() const {

@@ -168,6 +168,8 @@ class Node {
   std::size_t incomplete() const;
   /// Whether blocks may be missing, until they have been compared with all other members.
   bool lacks_blocks() const;
+  /// The absent hosts with which this one has not compared since it got a new disk, or joined as a new server.
+  std::set<NodeId> not_compared_with() const;
   /// Blocks that this roaming host lacks nevertheless, since the host that listed them could not read them. Has at most
   /// kMostMissed; there may be more then. After a start, a roaming host does not know them until it has compared.
   std::optional<std::vector<BlockKey>> missed_blocks() const;

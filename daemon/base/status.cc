@@ -2,6 +2,7 @@
 
 #include <fmt/chrono.h>
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 
 #include <algorithm>
 #include <array>
@@ -10,6 +11,19 @@ namespace kinfs::daemon {
 
 void Status::add_own(Problem::Kind kind, std::string_view predicate, std::string_view way_out) {
   problems.push_back({kind, node.name, fmt::format("{} {}", node.name, predicate), std::string(way_out)});
+}
+
+bool Status::reaches_server() const {
+  return std::ranges::any_of(hosts, [](const Host& host) { return !host.is_self && !host.roaming && host.is_up(); });
+}
+
+std::string Status::server_words(bool with_self) const {
+  constexpr std::size_t kMostServersNamed = 3;
+  Names names;
+  for (const auto& host : hosts) {
+    if (!host.roaming && (with_self || !host.is_self)) names.push_back(host.name);
+  }
+  return names.empty() || names.size() > kMostServersNamed ? "a server" : fmt::format("{}", fmt::join(names, " or "));
 }
 
 void Status::hide_paths() {

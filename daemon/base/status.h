@@ -34,6 +34,8 @@ struct Status {
     std::optional<std::uint64_t> keeps_for_this;
     bool incomplete = false;
     std::optional<std::string> reached_at;
+    std::optional<std::uint64_t> last_seen_age_s;  // nullopt: never, or a clock was wrong
+    bool has_all_files = false;                    // by its last word
     bool is_up() const { return state == State::kUp; }
   };
   struct OwnCopy {
@@ -55,6 +57,15 @@ struct Status {
     std::uint64_t files_to_come = 0, files_stuck = 0;  // that this host fetches by itself, beside the pinned ones
     std::uint64_t behind_ms = 0;                       // the age of the oldest change that these four do not show yet
     std::uint64_t unread_folders = 0;                  // that they leave out, since the disk fails to list them
+  };
+  struct Unsent {
+    static constexpr std::size_t kMostNamed = 10;
+    std::optional<Time> since;
+    std::uint64_t age_s = 0;
+    // A command adds these, with the rights of its user.
+    std::uint64_t files = 0;
+    bool at_least = false;
+    std::vector<std::string> paths;  // of the oldest of these files
   };
   struct Task {
     enum class Step : std::uint8_t { kAnnouncing, kCopying, kFinishing };
@@ -214,10 +225,14 @@ struct Status {
     bool is_shown = false;
   };
 
-  /// The verdict. It has no field, so it cannot disagree with the problems.
+  /// Decides the exit code. It has no field, so it cannot disagree with the problems.
   bool is_safe() const { return problems.empty(); }
   /// Adds a problem whose words are the name of this host and `predicate`, such as "has a full disk".
   void add_own(Problem::Kind kind, std::string_view predicate, std::string_view way_out);
+  /// Whether another near host is up.
+  bool reaches_server() const;
+  /// Returns the other near hosts, as "nas or server"; "a server" if they are many, or unknown.
+  std::string server_words(bool with_self = false) const;
   /// Takes the names of files out, for a user who may not see them all.
   void hide_paths();
 
@@ -226,6 +241,8 @@ struct Status {
   std::optional<Time> alone_since;
   std::uint64_t hints = 0, only_here = 0, withheld = 0;
   std::vector<std::string> withheld_paths;  // of the first of these rows
+  Unsent unsent;
+  Names not_compared_with;
   OwnCopy own_copy;
   std::vector<Task> tasks;
   Disk disk;
@@ -259,6 +276,10 @@ struct Status {
   std::optional<std::vector<Mount>> mounts;
   std::optional<std::vector<Instance>> instances;
 };
+
+/// Ends the way out of a roaming host that reaches no near one.
+inline constexpr const char* kIfReplacedWords =
+    "If the server was replaced, run `kinfs join CODE` here with a new invitation";
 
 /// These return the released names, which scripts may match.
 std::string_view name_of(Status::Host::State state);

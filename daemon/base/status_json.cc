@@ -107,6 +107,16 @@ void list_fields(JsonFields& f, Status::Host& v) {
   f("answers", v.answers);
   f("incomplete", v.incomplete);
   f("reached_at", v.reached_at);
+  f("last_seen_age_s", v.last_seen_age_s);
+  f("has_all_files", v.has_all_files);
+}
+
+void list_fields(JsonFields& f, Status::Unsent& v) {
+  f("since", v.since);
+  f("age_s", v.age_s);
+  f("files", v.files);
+  f("at_least", v.at_least);
+  f("paths", v.paths);
 }
 
 void list_fields(JsonFields& f, Status::OwnCopy::Pin& v) {
@@ -375,6 +385,8 @@ void list_fields(JsonFields& f, Status& v) {
   f("only_here", v.only_here);
   f("withheld", v.withheld);
   f("withheld_paths", v.withheld_paths);
+  f("unsent", v.unsent);
+  f("not_compared_with", v.not_compared_with);
   f("own_copy", v.own_copy);
   f("conflicts", v.conflicts);
   f("tasks", v.tasks);

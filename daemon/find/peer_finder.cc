@@ -13,13 +13,14 @@ namespace {
 constexpr std::uint32_t kAddressesCallMs = 10'000;
 constexpr std::size_t kMostAskedMembers = 64;
 constexpr std::size_t kMostAnnouncedFrom = 4;
-constexpr std::int64_t kSaveReachedMs = 3'600'000;
 constexpr std::int64_t kSaveAddressesAgainMs = 60'000;  // after a failure
 
 struct AddressFile {
   std::int64_t reached_ms = 0;
   std::vector<AddressEntry> entries;
-  static auto fields(auto& v) { return std::tie(v.reached_ms, v.entries); }
+  std::vector<Sighting> seen;
+  static constexpr int kFirstFields = 2;
+  static auto fields(auto& v) { return std::tie(v.reached_ms, v.entries, v.seen); }
 };
 
 std::pair<std::string, std::uint16_t> parts_of_address(const std::string& address) {
@@ -47,6 +48,7 @@ PeerFinder::PeerFinder(cluster::EventLoop& loop, const Config& config, Host& hos
   const auto stored = read_whole_file(file_, 4 << 20).and_then(fs::unpack<AddressFile>).value_or(AddressFile{});
   for (const auto& entry : stored.entries) book_.merge(entry, entry.node);
   reached_ms_ = saved_reached_ms_ = stored.reached_ms;
+  last_seen_ = LastSeen(stored.seen, platform.now());
   look_at_peers();
   const auto members = host.node().members();
   const auto& own = *std::ranges::find(members, self_, &Member::node);
@@ -70,7 +72,9 @@ void PeerFinder::report(Status& status) const {
   const auto all = host_.node().peers();
   for (const auto& peer : all) {
     const auto shown = std::ranges::find(status.hosts, to_hex(peer.member.public_key), &Status::Host::public_key);
-    if (shown != status.hosts.end()) shown->reached_at = transport_.ends_of(peer.member.node).dialled;
+    if (shown == status.hosts.end()) continue;
+    shown->reached_at = transport_.ends_of(peer.member.node).dialled;
+    last_seen_.complete(peer.member.node, platform_.now(), *shown);
   }
   const auto answers = [](const Status::Host& other) { return !other.is_self && other.is_up(); };
   if (reached_ms_ != 0 && !all.empty() && std::ranges::none_of(status.hosts, answers))
@@ -91,7 +95,9 @@ void PeerFinder::look_at_peers() {
   const auto now = platform_.now();
   auto before = std::exchange(peers_, {});
   std::int64_t heard_ms = -1;
-  for (auto& view : host_.node().peers()) {
+  auto views = host_.node().peers();
+  last_seen_.look(views, now);
+  for (auto& view : views) {
     const auto node = view.member.node;
     if (!host_.node().shows_to(node) || host_.node().is_banned(node)) continue;
     const bool is_new = !peers_.insert(before.extract(node)).inserted;
@@ -109,7 +115,8 @@ void PeerFinder::look_at_peers() {
     if (is_up) look_at_ends(peer);
   }
   if (heard_ms >= 0) reached_ms_ = now.wall_ms - (now.real_ms() - heard_ms);
-  is_unsaved_ |= std::abs(reached_ms_ - saved_reached_ms_) > (heard_ms >= 0 ? kSaveReachedMs : 0);
+  is_unsaved_ |= std::abs(reached_ms_ - saved_reached_ms_) > (heard_ms >= 0 ? LastSeen::kSaveAfterMs : 0);
+  is_unsaved_ |= last_seen_.lags(LastSeen::kSaveAfterMs);
 }
 
 void PeerFinder::look_at_ends(Peer& peer) {
@@ -240,8 +247,8 @@ void PeerFinder::take(const Entries& entries, NodeId from) {
 
 // --- On disk ---
 
-Bytes PeerFinder::file_content() const {
-  AddressFile out{reached_ms_, {book_.entry(self_)}};
+Bytes PeerFinder::content_to_store() {
+  AddressFile out{reached_ms_, {book_.entry(self_)}, last_seen_.to_store()};
   for (const auto& [node, peer] : peers_) out.entries.push_back(book_.entry(node));
   return fs::pack(out);
 }
@@ -251,7 +258,7 @@ void PeerFinder::save() {
   is_unsaved_ = false;
   is_saving_ = true;
   saved_reached_ms_ = reached_ms_;
-  const auto write = [file = file_, content = file_content()] {
+  const auto write = [file = file_, content = content_to_store()] {
     return write_whole_file(file, content, 0600).map([] { return Bytes(); });
   };
   spawn(host_.compute(write), [this](const Result<Bytes>& done) {
@@ -262,8 +269,8 @@ void PeerFinder::save() {
 }
 
 void PeerFinder::close() {
-  if (!is_saving_ && (is_unsaved_ || reached_ms_ != saved_reached_ms_))
-    (void)write_whole_file(file_, file_content(), 0600);
+  if (!is_saving_ && (is_unsaved_ || reached_ms_ != saved_reached_ms_ || last_seen_.lags(0)))
+    (void)write_whole_file(file_, content_to_store(), 0600);
 }
 
 }  // namespace kinfs::daemon

@@ -13,6 +13,7 @@
 #include "daemon/base/packed_call.h"
 #include "daemon/find/address_book.h"
 #include "daemon/find/beacon.h"
+#include "daemon/find/last_seen.h"
 #include "daemon/host/host.h"
 
 namespace kinfs::daemon {
@@ -29,7 +30,7 @@ class PeerFinder : public Service {
              Platform& platform, std::function<bool()> is_paused);
 
   std::vector<Command> commands() override;
-  /// Tells where and when other hosts were reached. After a crash, the time may be up to an hour too early.
+  /// Tells where and when other hosts were reached. After a crash, the times may be up to an hour too early.
   void report(Status& status) const override;
   void tick() override;
   std::int64_t tick_ms() const override { return 250; }
@@ -66,7 +67,7 @@ class PeerFinder : public Service {
   void answer(const Call& call, const Entries& theirs, const Respond<AddressesCall>& respond);
   void take(const Entries& entries, NodeId from);
   void tell_transport(NodeId node);
-  Bytes file_content() const;
+  Bytes content_to_store();
   void save();
 
   const Config& config_;
@@ -78,6 +79,7 @@ class PeerFinder : public Service {
   const NodeId self_;
   Bytes own_key_;
   AddressBook book_;
+  LastSeen last_seen_{{}, {}};
   std::map<NodeId, Peer> peers_;
   std::optional<cluster::InterfaceWatch> interfaces_;  // if the daemon listens at all addresses
   std::vector<cluster::InterfaceAddress> routed_;      // their shareable addresses, at the last change

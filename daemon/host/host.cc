@@ -17,6 +17,7 @@
 #include "daemon/host/rows_before.h"
 #include "daemon/host/seeding.h"
 #include "daemon/host/status/node_status.h"
+#include "daemon/host/status/unsent.h"
 #include "daemon/host/tree/ancestors.h"
 #include "daemon/host/tree/conflict_care.h"
 #include "daemon/host/tree/exclude_keeper.h"
@@ -115,6 +116,7 @@ void Host::add_services(const Checkpoint& last) {
   uses_ = &add<UseKeeper>(*this, node_, store_, env, config_.node.bug);
   add<PatternAudit>(store_, *index_, env, node_.self());
   add<LocalSurveyor>(store_, *index_, node_.self());
+  add<UnsentWork>(node_, store_, *index_, env);
 }
 
 Service& Host::adopt(std::unique_ptr<Service> service) {

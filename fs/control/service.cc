@@ -58,6 +58,12 @@ std::optional<std::pair<std::string, std::vector<std::string>>> command_of_daemo
   if (request.has_quiet_status()) return std::pair(kQuietStatusCommand, Words());
   if (request.has_catch_up_since())
     return std::pair("catch-up", Words(request.catch_up_since().empty() ? 0 : 1, request.catch_up_since()));
+  if (request.has_unsent()) {
+    settle::UnsentCall call;
+    call.set_directory(partition_key(directory));
+    *call.mutable_user() = user;
+    return std::pair(kUnsentCommand, Words(1, call.SerializeAsString()));
+  }
   auto count = request.count();
   count.set_directory(partition_key(directory));
   *count.mutable_user() = user;

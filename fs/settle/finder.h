@@ -16,6 +16,8 @@ inline constexpr const char* kConflictsCommand = "conflicts";
 inline constexpr const char* kPublicStatusCommand = "public-status";
 /// The same without asking the other hosts first, so that a host at rest goes on resting.
 inline constexpr const char* kQuietStatusCommand = "quiet-status";
+/// The AdminRequest that takes the bytes of a settle::UnsentCall, and answers with those of settle::UnsentFiles.
+inline constexpr const char* kUnsentCommand = "unsent";
 /// The AdminRequest that takes the bytes of a settle::UserCount, and answers as CountCall does.
 inline constexpr const char* kUserCountCommand = "count-for-user";
 

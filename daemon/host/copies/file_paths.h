@@ -39,9 +39,10 @@ class FilePaths {
   std::string last_path(fs::NamePlace row) const;
   /// Returns the way of that path to the folder of `row`.
   fs::FolderWay last_way_to(const fs::NamePlace& row) const;
+  /// Returns the parent and the present name of a folder; nullopt if no name here leads to it.
+  std::optional<fs::NamePlace> name_of(const fs::DirectoryId& folder) const;
 
  private:
-  std::optional<fs::NamePlace> name_of(const fs::DirectoryId& folder) const;
   std::optional<std::string> of_folder(const fs::DirectoryId& folder);
   std::optional<std::string> of_top(const fs::DirectoryId& top) const;
   fs::View view_at(const fs::NamePlace& place) const;

@@ -65,6 +65,9 @@ void CopyService::report_others(Status& status) const {
   for (const auto& [id, other] : words_.others()) {
     const auto& name = other.host.name;
     const auto& word = other.word;
+    for (auto& host : status.hosts) {
+      if (host.name == name) host.has_all_files = word.has_blocks && word.damaged.empty();
+    }
     if (!other.answers()) continue;
     if (word.is_counting && !other.host.roams) {
       copies.counting |= !word.has_failed;

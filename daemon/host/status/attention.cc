@@ -7,8 +7,8 @@
 namespace kinfs::daemon {
 namespace {
 
-constexpr const char* kBringItBack = "start its kinfsd, or check the network";
-constexpr const char* kAwaitCopying = "keep all hosts up until the data is copied";
+constexpr const char* kBringItBack = "switch it on, start its kinfsd, or check the network";
+constexpr const char* kAwaitCopying = "keep the hosts running until the data is copied";
 constexpr const char* kUpgradeIt = "upgrade kinfs on that host";
 
 std::string way_out_of_full_disk(const cluster::Node& node, NodeId host) {
@@ -40,10 +40,27 @@ void add_peer(const cluster::Node& node, const cluster::PeerView& peer, std::vec
     if (is_needed && was_heard && peer.suspected) add(kHostDown, "is down", kBringItBack);
     if (peer.hints != 0) add(kHostLacksChanges, "lacks changes that wait here", kAwaitCopying);
   }
+  if (peer.suspected) return;  // its last word may be weeks old
   if (peer.full) add(kHostFull, "has a full disk", way_out_of_full_disk(node, peer.member.node).c_str());
   // Data that only one host has does not show in the counters of the others.
   if (peer.owes != 0) add(kHostKeepsChanges, "keeps changes that others lack", kAwaitCopying);
   if (peer.lacks) add(kHostIncomplete, "is incomplete", kAwaitCopying);
+}
+
+/// Whether this host roams and is being filled, and nothing holds that up. It works through the others meanwhile, and
+/// no file depends on it. That is not so for a host that was near, since it hands its share over.
+bool gets_first_copy(const cluster::Node& node, const Status& s) {
+  const auto& roles = node.layouts().base().roles;
+  const auto before = roles.find(node.self());
+  const bool is_filling = before == roles.end() || (before->second.roams && !node.has_first_copy());
+  const auto is_stuck = [](const Status::Task& task) { return task.obstacle || !task.down.empty(); };
+  return s.node.roaming && is_filling && s.reaches_server() && std::ranges::none_of(s.tasks, is_stuck);
+}
+
+std::string way_out_of_unsent(const Status& s) {
+  if (s.reaches_server()) return "run `kinfs sync`, which says what holds them up";
+  return fmt::format("connect this host to the network, and check that {} is on; the changes then go by themselves. {}",
+                     s.server_words(), kIfReplacedWords);
 }
 
 void add_own_problems(const cluster::Node& node, bool saves_fail, Status& s) {
@@ -55,7 +72,7 @@ void add_own_problems(const cluster::Node& node, bool saves_fail, Status& s) {
     s.add_own(kNoMember, "is no member", "see `kinfs help reset`");
   }
   if (node.journal_waits())
-    s.add_own(kUnsentChanges, "has changes that have reached no near host", "let it reach one, and run `kinfs sync`");
+    s.add_own(kUnsentChanges, "has changes that have not reached " + s.server_words(), way_out_of_unsent(s));
   if (s.withheld != 0)
     s.add_own(kWithheldChanges, "keeps changes of a stolen host",
               "check them, then `kinfs accept` or undo them; see `Laptops that meet` in kinfs(7)");
@@ -67,7 +84,8 @@ void add_own_problems(const cluster::Node& node, bool saves_fail, Status& s) {
     s.add_own(kLostData, "has lost data", "check the disks, and put missing files back from a backup");
   if (s.dot_clashes != 0)
     s.add_own(kDotClash, "has a damaged history", "make sure that no copy of a data directory runs as a second host");
-  if (s.database.incomplete != 0 || s.database.lacks_blocks) s.add_own(kIncomplete, "is incomplete", kAwaitCopying);
+  if ((s.database.incomplete != 0 || s.database.lacks_blocks) && !gets_first_copy(node, s))
+    s.add_own(kIncomplete, "is incomplete", kAwaitCopying);
 }
 
 }  // namespace
@@ -87,7 +105,8 @@ void add_node_problems(const cluster::Node& node, bool saves_fail, Status& statu
           problem_of(kBanUnenforced, host, fmt::format("needs an update to shut {} out", stolen.name), kUpgradeIt));
   }
   add_own_problems(node, saves_fail, status);
-  if (node.layouts().changing()) out.push_back({kMembersChange, "", "the members are changing", kAwaitCopying});
+  if (node.layouts().changing() && !gets_first_copy(node, status))
+    out.push_back({kMembersChange, "", "the members are changing", kAwaitCopying});
   if (!node.space().waits_for.empty())
     out.push_back({kSpaceKept, "", "no space is freed until all hosts are up", "start the hosts that are away"});
   if (!status.clocks.wrong.empty())

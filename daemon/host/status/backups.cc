@@ -46,6 +46,22 @@ Problem overdue_problem(const Status::Backup& backup) {
                       backup.host)};
 }
 
+/// Whether `maker` is a member of whose later backups this host cannot have heard.
+bool is_cut_off_from(const std::string& maker, const Status& status) {
+  const auto is_away = [&](const Status::Host& host) { return host.name == maker && !host.is_up(); };
+  return !status.reaches_server() && std::ranges::any_of(status.hosts, is_away);
+}
+
+/// The host may be dead, and then nobody else tells of its backup.
+Problem unheard_problem(const Status::Backup& backup) {
+  return {Problem::Kind::kBackupOverdue, backup.host,
+          fmt::format("the daily backup of {0} is overdue as far as this host knows; {0} is out of reach, and {1}",
+                      backup.host,
+                      backup.last_good ? "its last known backup is of " + *backup.last_good : "has told of none yet"),
+          fmt::format("check that {} is on. If this host is merely away from it, this ends when they meet again",
+                      backup.host)};
+}
+
 }  // namespace
 
 void report_backups(const std::vector<std::pair<Bytes, Row>>& rows, std::int64_t now_ms, Status& status) {
@@ -54,16 +70,14 @@ void report_backups(const std::vector<std::pair<Bytes, Row>>& rows, std::int64_t
     if (auto record = backup_record_in(row)) records.push_back(std::move(*record));
   }
   std::ranges::stable_sort(records, std::greater(), &BackupRecord::good_ms);
-  const bool is_alone = status.hosts.size() > 1 && std::ranges::none_of(status.hosts, [](const Status::Host& host) {
-                          return !host.is_self && host.is_up();
-                        });
   std::set<std::string> listed;
   for (const auto& record : records) {
     const bool is_last_of_host = record.good_ms != 0 && listed.insert(record.host).second;
     if (record.daily_since_ms == 0 && !is_last_of_host) continue;
     auto& shown = status.backups.emplace_back(shown_backup(record, now_ms));
-    shown.overdue = is_overdue(record, now_ms) && (!is_alone || record.host == status.node.name);
-    if (shown.overdue) status.problems.push_back(overdue_problem(shown));
+    shown.overdue = is_overdue(record, now_ms);
+    if (shown.overdue)
+      status.problems.push_back(is_cut_off_from(record.host, status) ? unheard_problem(shown) : overdue_problem(shown));
   }
 }
 

@@ -10,7 +10,7 @@
 namespace kinfs::daemon {
 
 /// Adds the records in `rows` to a status that has its hosts: each daily backup, and the last other one of each host.
-/// A host that reaches no other one cannot know of their backups, so it calls none of these overdue.
+/// A host that reaches no other one cannot know of their backups, and says so of one that seems overdue.
 void report_backups(const std::vector<std::pair<Bytes, Row>>& rows, std::int64_t now_ms, Status& status);
 
 class BackupWatch : public Service {

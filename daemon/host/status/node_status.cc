@@ -32,7 +32,9 @@ Status::Host shown_peer(const cluster::Node& node, const cluster::PeerView& peer
   auto out = shown_member(node, peer.member);
   if (peer.last_heard_ms >= 0) {
     out.state = peer.suspected ? Status::Host::State::kDown : Status::Host::State::kUp;
-    out.last_seen = utc_time(now.wall_ms - (now.real_ms() - peer.last_heard_ms));
+    const auto age_ms = std::max<std::int64_t>(now.real_ms() - peer.last_heard_ms, 0);
+    out.last_seen = utc_time(now.wall_ms - age_ms);
+    out.last_seen_age_s = age_ms / 1000;
   }
   out.full = out.is_up() && peer.full;
   out.linked_with = sorted_names(node, peer.reached_by);
@@ -121,6 +123,7 @@ std::vector<Status::Stolen> stolen_of(const cluster::Node& node) {
 }
 
 /// Returns the hosts that keep a change of members from its end by being down, and the command that removes each.
+/// A roaming host is merely away, and gets no command.
 std::vector<Status::Task::Down> down_hosts_of(const cluster::Node& node) {
   const auto awaited = node.layouts().missing(cluster::LayoutHistory::Step::kRead);
   std::vector<Status::Task::Down> out;
@@ -128,7 +131,7 @@ std::vector<Status::Task::Down> down_hosts_of(const cluster::Node& node) {
     const auto& host = peer.member;
     if (!awaited.contains(host.node) || !peer.suspected || node.is_banned(host.node)) continue;
     const auto* force = node.needs_force(host.node) ? " --force" : "";
-    out.push_back({host.name, fmt::format("kinfs leave --lost {}{}", host.name, force)});
+    out.push_back({host.name, node.roams(host.node) ? "" : fmt::format("kinfs leave --lost {}{}", host.name, force)});
   }
   return out;
 }
@@ -230,6 +233,8 @@ Status node_status(const cluster::Node& node, const std::string& name, const Sto
   out.hints = out.only_here = node.only_here();
   for (const auto& host : out.hosts) out.hints += host.hints;
   out.withheld = node.withheld();
+  const auto not_compared = node.not_compared_with();
+  out.not_compared_with = sorted_names(node, {not_compared.begin(), not_compared.end()});
   out.own_copy = own_copy_of(node);
   out.tasks = tasks_of(node);
   out.disk = {.total = usage.total_bytes,

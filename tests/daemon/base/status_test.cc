@@ -50,7 +50,9 @@ constexpr const char* kReleasedStatus = R"({"safe":false,"attention":["b is down
 TEST(StatusJson, EachReleasedFieldIsReadAndWrittenAgain) {
   const auto released = Json::parse(kReleasedStatus);
   auto again = json_of(status_from(released).value());
-  for (const auto* added : {"forks", "copies", "lost_files", "backups"}) again.erase(added);
+  for (const auto* added : {"forks", "copies", "lost_files", "backups", "unsent", "not_compared_with"})
+    again.erase(added);
+  for (const auto* added : {"last_seen_age_s", "has_all_files"}) again["hosts"][1].erase(added);
   for (const auto* added : {"evictions", "evicted_still_here", "files_in_use", "files_to_come", "files_stuck",
                             "unread_folders", "behind_ms"})
     again["own_copy"].erase(added);
@@ -59,7 +61,7 @@ TEST(StatusJson, EachReleasedFieldIsReadAndWrittenAgain) {
 
 TEST(StatusJson, ALostHostWithTheNameOfThisOneKeepsItsFields) {
   auto told = Json::parse(kReleasedStatus);
-  told["hosts"][1]["name"] = "a";
+  told["hosts"][1].update({{"name", "a"}, {"last_seen_age_s", 1}, {"has_all_files", true}});
   EXPECT_EQ(json_of(status_from(told).value())["hosts"].dump(), told["hosts"].dump());
 }
 

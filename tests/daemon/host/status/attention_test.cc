@@ -64,7 +64,7 @@ TEST_F(AttentionTest, ARoamingHostNeedsOthersOnlyForItsChanges) {
   EXPECT_EQ(reasons(), Reasons{});
   put("key", {}, {version("value")});
   for (int turn = 0; turn < 100; ++turn) tick(100);
-  EXPECT_EQ(reasons(), Reasons{"host1 has changes that have reached no near host"});
+  EXPECT_EQ(reasons(), Reasons{"host1 has changes that have not reached host2 or host3"});
 }
 
 TEST_F(AttentionTest, OtherHostsReportTheirTroubles) {
@@ -73,6 +73,16 @@ TEST_F(AttentionTest, OtherHostsReportTheirTroubles) {
   receive(NodeId{3}, 0, cluster::Pong{.owes = 1, .lacks = true});
   EXPECT_EQ(reasons(),
             (Reasons{"host2 has a full disk", "host3 is incomplete", "host3 keeps changes that others lack"}));
+}
+
+TEST_F(AttentionTest, TheLastWordOfAnAbsentLaptopRaisesNothing) {
+  config.roaming = {NodeId{2}};
+  start();
+  receive(NodeId{3}, 0, cluster::Pong{});
+  receive(NodeId{2}, 0, cluster::Pong{.full = true, .owes = 1, .lacks = true});
+  EXPECT_EQ(reasons().size(), 3U);
+  hear_host3_alone();
+  EXPECT_EQ(reasons(), Reasons{});
 }
 
 TEST_F(AttentionTest, AHostWithAnEmptyDiskIsIncomplete) {

@@ -40,10 +40,12 @@ TEST(Backups, AClockFarAheadSilencesNothing) {
   EXPECT_EQ(laptop_with_backups({daily_backup("server", kToday + 300 * kOneDay)}).problems.size(), 1U);
 }
 
-TEST(Backups, AHostThatIsAloneJudgesOnlyItsOwn) {
+TEST(Backups, AHostThatIsAloneSaysThatItMayNotHaveHeard) {
   const auto status = laptop_with_backups({daily_backup("server", kOneDay), daily_backup("laptop", kOneDay)}, false);
-  ASSERT_EQ(status.problems.size(), 1U);
-  EXPECT_EQ(status.problems[0].subject, "laptop");
+  ASSERT_EQ(status.problems.size(), 2U);
+  EXPECT_NE(status.problems[0].words.find("server is out of reach"), std::string::npos);
+  EXPECT_EQ(status.problems[1].words.find("out of reach"), std::string::npos);
+  EXPECT_TRUE(laptop_with_backups({daily_backup("server", kToday - kOneDay)}, false).problems.empty());
 }
 
 TEST(Backups, OfThoseMadeByHandOnlyTheLastIsListedAndNoneIsOverdue) {
