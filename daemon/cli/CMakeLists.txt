@@ -5,7 +5,7 @@ target_sources(kinfs_cli PRIVATE common/ancestor.cc common/backup_password.cc co
                common/history_notices.cc common/host_status.cc common/instances.cc common/lost_files.cc common/meter.cc
                common/mounts.cc common/past_path.cc common/process.cc common/progress.cc common/progress_line.cc
                common/session.cc common/terminal.cc common/thefts.cc common/tree_walk.cc common/user_mounts.cc
-               common/volume_lookup.cc common/waiting.cc)
+               common/verdict.cc common/volume_lookup.cc common/waiting.cc)
 target_sources(kinfs_cli PRIVATE tree/file_attributes.cc tree/file_copy.cc tree/open_path.cc tree/tree_copy.cc
                tree/tree_mirror.cc tree/tree_move.cc tree/writer_check.cc)
 target_sources(kinfs_cli PRIVATE watch/tree_watch.cc watch/watch.cc)

@@ -384,8 +384,8 @@ void add_typed(CLI::App& app, Words& w, Run& run) {
 }
 
 void add_views(CLI::App& app, Words& w, Run& run) {
-  auto* s = app.add_subcommand("status",
-                               "show the hosts, waiting changes and the disk; exit 1 when something needs attention");
+  auto* s = app.add_subcommand("status", "say whether your work is safe; exit 1 when something needs attention");
+  s->add_flag("-v,--verbose", w.status.verbose, "also show addresses, counters, the disk and the traffic");
   s->add_flag("--json", w.status.json, "print one JSON object");
   s->add_flag("-w,--watch", w.status.watch, "show it anew every two seconds, with rates, until Ctrl-C");
   s->add_flag("--dismiss-forks", w.status.dismisses_forks, "stop naming the forked files that you have checked");

@@ -1,6 +1,7 @@
 #include "daemon/web/overview.h"
 
 #include <algorithm>
+#include <array>
 
 #include "daemon/base/status_json.h"
 #include "daemon/cli/common/backup_password.h"
@@ -10,6 +11,7 @@
 #include "daemon/cli/common/host_status.h"
 #include "daemon/cli/common/lost_files.h"
 #include "daemon/cli/common/mounts.h"
+#include "daemon/cli/common/verdict.h"
 #include "daemon/cli/common/volume_lookup.h"
 
 namespace kinfs::daemon {
@@ -54,6 +56,16 @@ Json pins_for_page(const std::vector<Status::OwnCopy::Pin>& pins, const std::vec
   return out;
 }
 
+Json verdict_for_page(const Verdict& verdict) {
+  Json out{{"tone", std::array{"good", "calm", "warn"}.at(static_cast<std::size_t>(verdict.tone))},
+           {"headline", verdict.headline},
+           {"files", verdict.files},
+           {"notes", verdict.notes},
+           {"problems", Json::array()}};
+  for (const auto& one : verdict.problems) out["problems"].push_back({{"words", one.words}, {"way_out", one.way_out}});
+  return out;
+}
+
 }  // namespace
 
 PageOverview::PageOverview(ShownTree first) : first_(std::move(first)) { changes_in({first_}); }
@@ -84,10 +96,13 @@ Result<Json> PageOverview::now() {
   const auto socket = socket_of(tree);
   add_mount_status(*status, socket);
   add_pin_status(*status);
+  add_unsent_files(*status);
   add_backup_password_status(*status, socket);
   add_history_notices(*status);
   const auto trees = with_other_volumes(tree);
-  Json out{{"top", printable(tree.top)}, {"status", json_of(std::move(*status))}, {"changes", changes_in(trees)}};
+  Json out{
+      {"top", printable(tree.top)}, {"verdict", verdict_for_page(verdict_on(*status))}, {"changes", changes_in(trees)}};
+  out["status"] = json_of(std::move(*status));
   add_mounted_volumes(trees, out);
   if (auto daemon = Session::open(socket)) {
     if (mount->directory == tree.top) add_other_volumes(*daemon, out["volumes"]);

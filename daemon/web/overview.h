@@ -12,9 +12,10 @@ class PageOverview {
  public:
   /// Begins to watch `first` for changes; each other volume follows once it is mounted.
   explicit PageOverview(ShownTree first);
-  /// Returns {top, status, volumes[{name, top, path, conflicts}], changes, conflicts{count, stamp}, pins, evictions}. A
-  /// volume has no top and path unless it is mounted. There are conflicts only if this host has an index of them, and
-  /// the last two only for a user of the daemon's socket. Fails if the mount or its daemon does not answer.
+  /// Returns {top, verdict, status, volumes[{name, top, path, conflicts}], changes, conflicts{count, stamp}, pins,
+  /// evictions}. A volume has no top and path unless it is mounted. There are conflicts only if this host has an index
+  /// of them, and the last two only for a user of the daemon's socket. Fails if the mount or its daemon does not
+  /// answer.
   Result<Json> now();
 
  private:

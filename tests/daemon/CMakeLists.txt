@@ -6,7 +6,7 @@ add_executable(daemon_test serve/admin_test.cc host/status/attention_test.cc cli
                host/past/peers_test.cc cli/meter_test.cc serve/key_change_test.cc host/host_test.cc
                find/address_book_test.cc serve/scrub_place_test.cc host/restart_test.cc)
 target_sources(daemon_test PRIVATE cli/last_copies_test.cc host/endpoint_test.cc base/status_test.cc
-               serve/lost_folders_test.cc)
+               serve/lost_folders_test.cc cli/verdict_test.cc find/last_seen_test.cc)
 target_link_libraries(daemon_test PRIVATE kinfs_cli GTest::gtest_main)
 gtest_discover_tests(daemon_test PROPERTIES TIMEOUT 60)
 target_sources(daemon_test PRIVATE ../fs/fake_client.cc host/past/conflicts_test.cc host/past/linked_files_test.cc
@@ -20,6 +20,7 @@ add_executable(handover_test host/past/handover_test.cc host/past/lending_test.c
 target_link_libraries(handover_test PRIVATE kinfs_simulation GTest::gtest_main)
 gtest_discover_tests(handover_test PROPERTIES TIMEOUT 60)
 add_executable(withheld_test host/tree/withheld_test.cc host/tree/catching_up_test.cc host/tree/far_line_test.cc)
+target_sources(withheld_test PRIVATE host/status/unsent_test.cc)
 target_link_libraries(withheld_test PRIVATE kinfs_simulation GTest::gtest_main)
 gtest_discover_tests(withheld_test PROPERTIES TIMEOUT 60)
 add_executable(laptop_test host/tree/laptop_test.cc)

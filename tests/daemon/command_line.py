@@ -174,9 +174,9 @@ class CommandLine(DaemonTest):
             done = self.kinfs(1, "put", "--context", shown, "k", stdin=b"%d" % i)
             self.says(done, DONE)
             self.assertNotIn(b"versions", done.stderr)
-        self.assertNotIn(b"25 or more", self.kinfs(1, "status").stdout)
+        self.assertNotIn(b"25 or more", self.kinfs(1, "status", "-v").stdout)
         self.says(self.kinfs(1, "put", "--context", shown, "k", stdin=b"one more"), DONE, "25", "versions")
-        self.says(self.kinfs(1, "status"), DONE, "1 writes", "25 or more versions")
+        self.says(self.kinfs(1, "status", "-v"), DONE, "1 writes", "25 or more versions")
 
     def test_status_and_ring(self):
         self.start(1)
@@ -188,7 +188,10 @@ class CommandLine(DaemonTest):
                                                    "roaming", "reached_by"})
         self.assertTrue(status["safe"])
         self.assertEqual(status["attention"], [])
-        self.says(self.kinfs(1, "status"), DONE, "h1 *", "up", "Everything is as it should be.")
+        plain = self.says(self.kinfs(1, "status"), DONE, "h1                this host")
+        self.assertEqual(plain.splitlines()[0], "Your files have only one copy, on h1.")
+        self.assertNotIn("replicas", plain)
+        self.says(self.kinfs(1, "status", "--verbose"), DONE, plain.splitlines()[0], "h1 *", "up", "replicas")
         ring = json.loads(self.says(self.kinfs(1, "ring", "--json", "--key", "k"), DONE))
         self.assertEqual(ring["partitions"], 1024)
         share = {"name": "h1", "first": 1024, "owned": 1024, "weight": 1, "zone": ""}

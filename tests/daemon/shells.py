@@ -101,16 +101,17 @@ class Watch(DaemonTest):
     def test_it_fits_the_window_and_outlasts_the_daemon(self):
         self.says(self.kinfs(1, "status", "--watch"), UNREACHABLE)
         self.start(1)
-        with self.watch((10, 50)) as screen, self.watch(None) as piped, self.watch(None, "--json") as objects:
+        with self.watch((10, 50), "-v") as screen, self.watch(None) as piped, self.watch(None, "--json") as objects:
             rows = screen.expect(r"(?s)\x1b\[H(.*?)\x1b\[J")[1].replace("\x1b[K", "").splitlines()
-            self.assertEqual((len(rows), rows[-1]), (9, "Everything is as it should be."))
+            self.assertEqual((len(rows), rows[-1]), (9, "... (a larger window shows more)"))
+            self.assertIn("Your files have only one copy, on h1.", rows)
             self.assertLess(max(map(len, rows)), 50)
             self.assertTrue(json.loads(objects.expect(r".*\n(.*)\n")[1])["safe"])
             piped.expect(r"traffic in +0 B/s")
             self.stop(1)
             piped.expect("no kinfsd")
             self.start(1)
-            piped.expect("(?s)no kinfsd.*Everything is as it should be")
+            piped.expect("(?s)no kinfsd.*Your files have only one copy")
             self.assertNotIn("\x1b", piped.text)
             screen.type("\x03")
             self.assertEqual(screen.end(), -signal.SIGINT)

@@ -136,7 +136,7 @@ class OneAway(Absences):
         wait_until(lambda: server.status()["space"]["kept"], GIVEN_BACK_SECONDS, "status says what is kept")
         (kept,) = server.status()["space"]["kept"]
         self.assertEqual((kept["host"], kept["bytes"] // MIB), (laptop.name, 12))
-        self.assertRegex(server.must("kinfs", "status"), f"space kept +12.0 MiB on host1 for {laptop.name}")
+        self.assertRegex(server.must("kinfs", "status", "-v"), f"space kept +12.0 MiB on host1 for {laptop.name}")
         self.hosts.heal(laptop)
         laptop.start()
         laptop.must("kinfs", "sync", timeout=600)

@@ -165,7 +165,7 @@ class Booting(Joining):
                   "kinfs umount --keep /srv/new; kinfs volume create spare --files; kinfs mount spare /srv/brief; "
                   "kinfs umount --keep /srv/brief; kinfs volume remove spare")
         self.restart(host)
-        self.assertEqual(re.findall(r"the mount (\S+) is", self.says(host.run("kinfs", "status"), ATTENTION)),
+        self.assertEqual(re.findall(r"- the mount (\S+) is", self.says(host.run("kinfs", "status"), ATTENTION)),
                          ["/srv/new"])
         write(host.path("/srv/fstab"), f"home {SHARED} kinfs nofail 0 0\n")
         host.must("mount", "--bind", "/srv/fstab", "/etc/fstab")

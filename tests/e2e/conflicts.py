@@ -266,7 +266,7 @@ class Near(Merging, ConflictTest):
             count = len(self.says(ATTENTION, "conflicts", user=user).splitlines())
             self.assertIn(f" {count} conflicts wait", self.says(DONE, "sync", user=user))
         wait_until(lambda: self.lab.status(1)["safe"], 10, "all is handed over")
-        self.assertIn(f"but {count} conflicts wait", self.says(DONE, "status", user=BERT))
+        self.assertIn(f"\n{count} conflicts wait", self.says(DONE, "status", user=BERT))
         self.assertEqual(self.lab.status(1)["conflicts"], count + 2)
         for command in (["merge"], ["resolve", "--newest"]):
             for name in ("private/a", "sticky/a", "open/a", "denied/a"):

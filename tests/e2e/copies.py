@@ -67,7 +67,7 @@ class Copies(Counting):
         self.assertEqual((count["shared"]["all"], count["snapshots"]["all"]), (both, both))
         self.assertEqual((count["local"]["one"], count["keys"]["all"]), ({"files": 1, "bytes": 5},) * 2)
         self.assertEqual((count["in_order"], count["files"]), (True, []))
-        self.says(1, 0, ["status"], "local folders     1 file (5 B")
+        self.says(1, 0, ["status"], "Local folders hold 1 file (5 B")
         self.says(2, 0, ["copies", lab.at(2, "link")], "link: 3 copies: host1, host2, host3")
         self.says(1, 1, ["copies", "--without", "host1"], "cache/object: 1 copy: host1")
         wait_until(lambda: self.count(2)["not_counted"], 10, "host 2 knows of the local files")

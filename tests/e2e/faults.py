@@ -197,7 +197,7 @@ class FlippedBit(LabTest):
         self.assertEqual((found.returncode, found.stdout.decode().split(";")[1].strip()),
                          (1, "1 were damaged, and 1 of them were repaired from other hosts"))
         self.assertEqual(self.lab.status(2)["scrub"]["beyond_repair"], 0)
-        self.assertIn(b"1 piece found on host2", e2e.kinfs("status", env=env).stdout)
+        self.assertIn(b"1 piece found on host2", e2e.kinfs("status", "-v", env=env).stdout)
         self.assertTrue(self.flip_in(content[1_300_000:1_300_100]))
         self.assertEqual(read(self.path(2, "f")), content)  # damaged data is never served
         e2e.kinfs("scrub", env=env, timeout=60)

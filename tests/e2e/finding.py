@@ -84,7 +84,7 @@ class Addresses(Finding):
         self.hosts.heal(self.two)
         self.arrives(self.one, self.two)
         self.reaches(self.two, self.one, "198.51.100.1")
-        self.assertIn("tcp://198.51.100.1:7946", self.says(self.two.run("kinfs", "status"), None))
+        self.assertIn("tcp://198.51.100.1:7946", self.says(self.two.run("kinfs", "status", "-v"), None))
 
     def test_addresses_are_passed_on_and_kept(self):
         self.begin(self.two, self.three, node="discovery = false")
@@ -116,8 +116,9 @@ class Addresses(Finding):
         noticed = time.monotonic()
         wait_until(lambda: time.monotonic() > noticed + 3, 5, "some seconds have passed")
         since = self.one.status()["alone_since"]
-        self.assertNotIn("Everything is", self.says(self.one.run("kinfs", "status"), DONE, f"since {since}"))
+        self.assertNotIn("are safe", self.says(self.one.run("kinfs", "status", "-v"), DONE, f"since {since}"))
         self.restart(self.one)
+        self.assertRegex(self.says(self.one.run("kinfs", "status"), None), r"\nhost2 +away, last seen \d+ (s|min) ago")
         self.assertEqual(self.one.status()["alone_since"], since)
 
 

@@ -232,7 +232,7 @@ class FullDisk(unittest.TestCase):
         def told():
             return sorted(h["name"] for h in self.status(host)["hosts"] if h["full"]) == names
         wait_until(told, 10, lambda: f"{host.name} says that {names} are full: {self.status(host)['hosts']}")
-        text = host.run("kinfs", "status").stdout.decode()
+        text = host.run("kinfs", "status", "-v").stdout.decode()
         for name in names:
             self.assertRegex(text, re.compile(f"^{name}( \\*)? .* full", re.MULTILINE))
 

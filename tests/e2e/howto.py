@@ -270,7 +270,7 @@ class Howto(Reader):
                   "mount -t overlay none -o lowerdir=/mnt/new:/usr/bin /usr/bin")
         settings = [f"XDG_CONFIG_HOME={HOME}/c", f"XDG_DATA_HOME={HOME}/d", "XDG_RUNTIME_DIR=/run/user/4321"]
         self.says(self.as_user(host, f"kinfs init --user --mount {shlex.quote(folder)}", *settings), DONE, "log in")
-        self.says(self.as_user(host, "kinfs status", settings[0]), DONE, folder, HOME + "/d/kinfs")
+        self.says(self.as_user(host, "kinfs status -v", settings[0]), DONE, folder, HOME + "/d/kinfs")
         self.assertTrue(os.path.exists(host.path("/run/user/4321/kinfs/kinfsd.sock")))
         units = HOME + "/c/systemd/user"
         self.assertIn(rb'50%%h of \"$$HOME\""', read(host.path(units + "/kinfs-mount.service")))

@@ -73,7 +73,7 @@ class FromNothing(Joining):
         self.assertIn("tcp://192.0.2.1:7946", words)
         self.assertIn("/etc/fstab", words)
         write(self.on(one, "before"), "written while it was alone\n")
-        self.says(one.run("kinfs", "status"), DONE, "3 copies are wanted", "all is on host1's disk alone",
+        self.says(one.run("kinfs", "status", "-v"), DONE, "3 copies are wanted", "all is on host1's disk alone",
                   "kinfs invite")
         # Two invitations at once, each for one host.
         first, second = self.invite(one), self.invite(one)
@@ -82,7 +82,7 @@ class FromNothing(Joining):
         self.join(three, second, "--mount", SHARED)
         self.share()
         for host in self.hosts.all:
-            text = host.must("kinfs", "status")
+            text = host.must("kinfs", "status", "-v")
             for name in ("host1", "host2", "host3", "3 copies of each file; a read asks 2 hosts"):
                 self.assertIn(name, text)
             key = host.path("/etc/kinfs/node.key")
@@ -349,7 +349,7 @@ class Trouble(Joining):
         for host in (one, two):
             wait_until(lambda: host.run("kinfs", "status").returncode == DONE, 20,
                        lambda: host.run("kinfs", "status").stdout.decode())
-            self.assertIn("replicas          2 copies", host.must("kinfs", "status"))
+            self.assertIn("replicas          2 copies", host.must("kinfs", "status", "-v"))
 
 
 if __name__ == "__main__":

@@ -185,7 +185,8 @@ class Room(WithLaptop):
                              sorted(self.files))
             self.reads(host, ("small", "work"))
             self.reconnect(host)
-        self.assertRegex(laptops[0].run("kinfs", "status").stdout.decode(), r"not here +at least [1-9]\d* large files")
+        self.assertRegex(laptops[0].run("kinfs", "status", "-v").stdout.decode(),
+                         r"not here +at least [1-9]\d* large files")
         self.assertIn(b"lack of room", laptops[0].run("kinfs", "sync").stderr)
 
     def test_files_that_were_used_last_stay(self):
@@ -342,7 +343,7 @@ class Room(WithLaptop):
         wait_until(lambda: self.missing(laptop) == ["films/new", "films/old", "films/own"], 10, laptop.status)
         self.reads(server)
         self.assertEqual(laptop.must("kinfs", "evict", "--list"), films + "\n")
-        self.assertRegex(laptop.must("kinfs", "status"), r"evicted +1 path")
+        self.assertRegex(laptop.must("kinfs", "status", "-v"), r"evicted +1 path")
         laptop.must("kinfs", "unpin", films)
         laptop.must("kinfs", "sync")
         self.assertEqual(self.missing(laptop), [])

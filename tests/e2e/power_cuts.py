@@ -100,7 +100,8 @@ class PowerCuts(unittest.TestCase):
 
     def settle(self):
         self.lab.heal()
-        wait_until(lambda: all(self.lab.status(h)["safe"] for h in self.lab.each()), 60,
+        wait_until(lambda: all(one["safe"] and not one["database"]["incomplete"]
+                               for one in map(self.lab.status, self.lab.each())), 60,
                    lambda: str([self.lab.status(h)["attention"] for h in self.lab.each()]))
         self.assertEqual(self.lab.kinfs(3, "sync").returncode, 0)
         must("sync", "-f", self.data)

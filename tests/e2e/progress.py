@@ -44,6 +44,8 @@ class Progress(WithLaptop):
         write_photos(server)
         self.slow_down(laptop)
         laptop.must("kinfs", "join", server.must("kinfs", "invite").strip(), "--mount", SHARED, "--roaming")
+        wait_until(lambda: laptop.status()["safe"], 10, laptop.status)
+        self.assertRegex(laptop.must("kinfs", "status"), r"\AYour work is on host1. host2 is getting its first copy")
         self.follow(laptop, ["sync"], "waiting: making the first copy")
         self.slow_down(server)
         write(on(laptop, "film"), os.urandom(12 * MIB))
@@ -99,7 +101,7 @@ class Progress(WithLaptop):
         done = laptop.run("kinfs", "sync")
         self.assertEqual(done.returncode, ATTENTION)
         self.assertRegex(done.stderr, b"host2 is paused.*kinfs resume")
-        self.assertRegex(laptop.run("kinfs", "status").stdout, b"\npaused .*kinfs resume")
+        self.assertRegex(laptop.run("kinfs", "status", "-v").stdout, b"\npaused .*kinfs resume")
 
 
 class CleanRestart(e2e.LabTest):

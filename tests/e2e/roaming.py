@@ -51,7 +51,11 @@ class Roaming(LabTest):
         wait_until(lambda: b"away" in self.lab.kinfs(1, "status").stdout, 5, "host 3 is away")
         self.assertEqual(self.lab.kinfs(1, "status").returncode, DONE)
         wait_until(lambda: self.lab.kinfs(3, "status").returncode == ATTENTION, 10, "host 3 has changes for the others")
-        self.assertEqual(self.lab.status(3)["attention"], ["host3 has changes that have reached no near host"])
+        self.assertEqual(self.lab.status(3)["attention"], ["host3 has changes that have not reached host1"])
+        unsent = self.lab.status(3)["unsent"]
+        said = self.lab.kinfs(3, "status").stdout.decode()
+        self.assertRegex(said, r"\AYour work is not safe yet: \d+ files on host3 have not reached host1")
+        self.assertTrue(os.path.lexists(unsent["paths"][0]) and unsent["paths"][0] in said, said)
         done = self.lab.kinfs(3, "sync")
         self.assertEqual(done.returncode, ATTENTION)
         self.assertIn(b"host3 reaches no other host", done.stderr)

@@ -149,7 +149,7 @@ class Surviving(unittest.TestCase):
         self.says(f"mount.kinfs home {SHARED} -N /srv/fstab", REFUSED, "cannot enter the mount namespace")
 
     def test_status_about_a_mount_that_has_failed(self):
-        self.says("kinfs status", DONE, f"mount             {SHARED}\n", "Everything is as it should be")
+        self.says("kinfs status -v", DONE, f"mount             {SHARED}\n", "Your files have only one copy")
         server = self.server()
         os.kill(server, signal.SIGSTOP)
         self.says("kinfs status", ATTENTION, f"- the mount {SHARED} does not answer")
@@ -175,7 +175,7 @@ class Surviving(unittest.TestCase):
         self.says("chmod 755 /srv/bin/systemctl && mount -t overlay none -o lowerdir=/srv/bin:/usr/bin /usr/bin", DONE)
         if self.host.run("mount", "-t", "autofs", "-o", "fd=1,pgrp=1,direct", "systemd-1", SHARED).returncode != 0:
             self.skipTest("no automounts here")
-        self.says("kinfs status", DONE, f"{SHARED}, at the first access")
+        self.says("kinfs status -v", DONE, f"{SHARED}, at the first access")
         write(self.host.path("/srv/state"), "failed\n")
         self.says("kinfs status", ATTENTION, "could not be mounted at the last access")
         self.assertEqual(self.mount_states(), {SHARED: "failed"})

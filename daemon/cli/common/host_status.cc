@@ -13,6 +13,7 @@
 #include <cerrno>
 #include <cstdio>
 #include <map>
+#include <set>
 
 #include "cluster/core/layout/layout.h"
 #include "daemon/base/config.h"
@@ -252,6 +253,27 @@ void add_pin_status(Status& status) {
   for (const auto& path : *status.gone_pins)
     status.problems.push_back(
         {Problem::Kind::kGonePin, path, gone_pin_words(path), "`kinfs pin` its new path, and `kinfs unpin` this one"});
+}
+
+void add_unsent_files(Status& status) {
+  if (status.only_here == 0) return;
+  auto& unsent = status.unsent;
+  settle::Request request;
+  request.set_unsent(true);
+  std::set<std::string> volumes;
+  for (const auto& mount : items_of(status.mounts)) {
+    if (mount.state != MountState::kUp || volumes.contains(volume_at(mount.directory))) continue;
+    const auto answer = call_mount_at(mount.directory, request);
+    settle::UnsentFiles found;
+    // The mount may be closed to this user. The status tells of the changes all the same.
+    if (!answer || !found.ParseFromString(answer->text())) continue;
+    volumes.insert(volume_at(mount.directory));
+    unsent.files += found.count();
+    unsent.at_least |= found.has_more();
+    for (const auto& path : found.paths()) {
+      if (unsent.paths.size() < Status::Unsent::kMostNamed) unsent.paths.push_back(mount.directory + path);
+    }
+  }
 }
 
 std::string withheld_words(const Status& status) {

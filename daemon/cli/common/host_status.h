@@ -1,5 +1,5 @@
-// The parts of `kinfs status` that the command judges itself: the mounts of this host, and pins that lead nowhere.
-// The daemon cannot see mounts, since systemd gives it a namespace of its own.
+// The parts of `kinfs status` that the command judges itself: the mounts of this host, pins that lead nowhere, and the
+// names of unsent files. The daemon cannot see mounts, since systemd gives it a namespace of its own.
 #pragma once
 
 #include <cstdio>
@@ -28,6 +28,10 @@ std::vector<std::string> gone_pins(const Status& status);
 std::string gone_pin_words(const std::string& path);
 /// Adds "gone_pins" to a daemon's status. Each needs attention.
 void add_pin_status(Status& status);
+
+/// Adds the unsent files that this user can find by listing to a status that has its mounts. Files that no mount shows
+/// are neither named nor counted.
+void add_unsent_files(Status& status);
 
 /// Says that changes of a stolen host stay on this one, and what to do; empty if there are none.
 std::string withheld_words(const Status& status);

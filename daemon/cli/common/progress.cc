@@ -63,8 +63,10 @@ Stage change_stage(const Status& status) {
 std::string obstacle_of(const Status::Task& task) {
   std::vector<std::string> down;
   for (const auto& host : task.down) {
-    down.push_back(fmt::format("{} is down, and the change ends when it is back. If it is gone for good, run: {}",
-                               host.host, host.command));
+    down.push_back(host.command.empty()
+                       ? host.host + " is away, and the change ends when it is back"
+                       : fmt::format("{} is down, and the change ends when it is back. If it is gone for good, run: {}",
+                                     host.host, host.command));
   }
   if (task.obstacle) down.insert(down.begin(), obstacle_words(*task.obstacle));
   return fmt::format("{}", fmt::join(down, "; "));

@@ -26,14 +26,16 @@ constexpr std::size_t kMostNoticeLines = 3;
 struct NoticeKind {
   const char *one, *many;  // titles
   /// A trouble is told only when it has lasted so long. Daemons resolve some conflicts by themselves, a mass change
-  /// goes on for a while, and a host that comes back learns of the last backup a little later.
+  /// goes on for a while, and a host that comes back needs a moment to hear of backups and to send its work.
   std::int64_t settles_ms;
 };
 /// In the order of Trouble::Kind.
-constexpr std::array<NoticeKind, 4> kNoticeKinds{{{"A file has a conflict", "{} files have conflicts", 5000},
-                                                  {"Many files were changed", "Many files were changed", 15'000},
-                                                  {"A file is at risk", "{} files are at risk", 5000},
-                                                  {"The backup is overdue", "{} backups are overdue", 120'000}}};
+constexpr std::array<NoticeKind, 5> kNoticeKinds{
+    {{"A file has a conflict", "{} files have conflicts", 5000},
+     {"Many files were changed", "Many files were changed", 15'000},
+     {"A file is at risk", "{} files are at risk", 5000},
+     {"The backup is overdue", "{} backups are overdue", 120'000},
+     {"Your work has only one copy", "Your work has only one copy", 120'000}}};
 
 std::string digest_of(const std::string& text) { return to_hex(bytes_view(short_sha256(text))); }
 

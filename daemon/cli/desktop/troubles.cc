@@ -6,6 +6,7 @@
 #include "daemon/cli/common/conflict_search.h"
 #include "daemon/cli/common/copy_counts.h"
 #include "daemon/cli/common/history_notices.h"
+#include "daemon/cli/common/meter.h"
 #include "daemon/cli/common/mounts.h"
 #include "daemon/cli/conflicts/siblings.h"
 #include "fs/merge/lock_files.h"
@@ -16,6 +17,7 @@ namespace {
 constexpr std::size_t kMostFilesAtRisk = 10'000;
 /// A count reads all names, so it is repeated only when the status says something new, and not too often then.
 constexpr std::int64_t kCountAgainMs = 600'000;
+constexpr std::uint64_t kLongWaitS = 172'800;  // two days
 
 /// An edit of a sibling makes no new conflict, but a further sibling does.
 std::vector<Trouble> troubles_of(const settle::Findings& found, const std::string& mount) {
@@ -40,7 +42,10 @@ std::vector<Trouble> overdue_backups(const Status& status, const std::string& mo
   std::vector<Trouble> out;
   for (const auto& problem : status.problems) {
     if (problem.kind != Problem::Kind::kBackupOverdue) continue;
-    out.push_back({Trouble::Kind::kOverdueBackup, problem.words, problem.words + "; " + problem.way_out, mount});
+    // The words change when that host comes and goes, and the trouble stays the same.
+    auto key = problem.subject;
+    for (const auto& one : status.backups) key += one.host == problem.subject ? " " + one.last_good.value_or("") : "";
+    out.push_back({Trouble::Kind::kOverdueBackup, key, problem.words + "; " + problem.way_out, mount});
   }
   return out;
 }
@@ -65,6 +70,24 @@ Result<Status> quiet_status(const std::string& mount) {
 }
 
 }  // namespace
+
+std::vector<Trouble> unsent_work(const Status& status, const std::string& mount) {
+  const auto trouble = [&](const Problem& problem, const char* time, std::uint64_t age_s) {
+    const auto words = fmt::format(fmt::runtime(time), duration_words(age_s));
+    return Trouble{Trouble::Kind::kUnsentWork, "unsent",
+                   fmt::format("{} ({}); {}", problem.words, words, problem.way_out), mount};
+  };
+  for (const auto& problem : status.problems) {
+    if (problem.kind == Problem::Kind::kUnsentChanges && status.unsent.age_s >= kLongWaitS)
+      return {trouble(problem, "for {}", status.unsent.age_s)};
+    // A laptop may have joined as a near host. It keeps hints then, and these have no age.
+    if (problem.kind != Problem::Kind::kHostLacksChanges || !status.alone_since) continue;
+    const auto host = std::ranges::find(status.hosts, problem.subject, &Status::Host::name);
+    if (host != status.hosts.end() && host->last_seen_age_s >= kLongWaitS)
+      return {trouble(problem, "last seen {} ago", *host->last_seen_age_s)};
+  }
+  return {};
+}
 
 Result<std::vector<Trouble>> TroubleFinder::files_at_risk(const std::string& mount, const Status& status) {
   const auto problems = problems_of_copies(status);
@@ -106,9 +129,10 @@ void TroubleFinder::look_at(const std::string& mount, const std::string& socket,
                                             fmt::format("{}. To undo that, run: {}", one.words, one.undo), mount});
   }
   if (auto files = files_at_risk(mount, *status)) out["copies " + mount] = std::move(*files);
-  // A host that is alone calls no backup of another one overdue.
-  if (auto late = overdue_backups(*status, mount); !late.empty() || !status->alone_since)
-    out["backups " + socket] = std::move(late);
+  out["backups " + socket] = overdue_backups(*status, mount);
+  // The trouble is not over while some of the work still waits.
+  if (auto unsent = unsent_work(*status, mount); !unsent.empty() || status->unsent.age_s < kLongWaitS)
+    out["unsent " + socket] = std::move(unsent);
 }
 
 Troubles TroubleFinder::look() {

@@ -14,7 +14,7 @@
 namespace kinfs::daemon {
 
 struct Trouble {
-  enum class Kind : std::uint8_t { kConflict, kMassChange, kFileAtRisk, kOverdueBackup };
+  enum class Kind : std::uint8_t { kConflict, kMassChange, kFileAtRisk, kOverdueBackup, kUnsentWork };
   Kind kind = Kind::kConflict;
   std::string key;    // the same for as long as this trouble lasts
   std::string words;  // one line
@@ -22,6 +22,9 @@ struct Trouble {
 };
 /// By source, which is one kind of trouble in one volume or cluster. A source that cannot tell now has no entry.
 using Troubles = std::map<std::string, std::vector<Trouble>>;
+
+/// Returns one trouble if changes have waited on the host of `status` for two days; else none.
+std::vector<Trouble> unsent_work(const Status& status, const std::string& mount);
 
 class TroubleFinder {
  public:

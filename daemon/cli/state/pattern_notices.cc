@@ -10,9 +10,6 @@ namespace kinfs::daemon {
 
 void add_pattern_notices(Status& status, const std::string& socket) {
   auto& notices = status.notices.emplace(items_of(status.notices));
-  for (const auto& problem : status.problems) {
-    if (problem.kind == Problem::Kind::kLocalPattern) notices.push_back(problem.way_out);
-  }
   if (!status.patterns || status.patterns->empty()) return;
   const auto tops = mounted_volumes(socket);
   const auto in_mount = [&tops](const std::string& path) {

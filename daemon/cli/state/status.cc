@@ -36,6 +36,7 @@ Result<Status> whole_status(const StatusOptions& options, const StatusOfFiles& a
       session->mount().empty() ? socket_path_of(options.socket) : socket_of_mount(session->mount(), options.socket);
   add_mount_status(*s, socket);
   add_pin_status(*s);
+  add_unsent_files(*s);
   add_backup_password_status(*s, socket);
   add_history_notices(*s);
   add_pattern_notices(*s, socket);
@@ -53,7 +54,8 @@ int status(const StatusOptions& options, const StatusOfFiles& add_files) {
     if (!session) return give_up(session.error());
     if (const auto done = session->admin("dismiss-forks"); !done) return give_up(done.error());
   }
-  if (options.watch) return watch_status([&] { return whole_status(options, add_files); }, options.json);
+  if (options.watch)
+    return watch_status([&] { return whole_status(options, add_files); }, options.json, options.verbose);
   const auto s = whole_status(options, add_files);
   if (!s && !options.json && socket_path_of(options.socket) == usual_socket())
     print_instances(stdout, status_of_instances());
@@ -61,7 +63,7 @@ int status(const StatusOptions& options, const StatusOfFiles& add_files) {
   if (options.json) {
     print_json(json_of(*s));
   } else {
-    print_status(stdout, *s);
+    print_status(stdout, *s, options.verbose);
   }
   return s->is_safe() ? kExitDone : kExitAttention;
 }

@@ -13,6 +13,7 @@ namespace kinfs::daemon {
 struct StatusOptions {
   std::string socket;
   bool json = false;
+  bool verbose = false;
   bool watch = false;  // see status_watch.h
   bool dismisses_forks = false;
 };

@@ -7,11 +7,11 @@
 #include <cstdlib>
 #include <vector>
 
-#include "daemon/cli/common/conflict_search.h"
 #include "daemon/cli/common/host_status.h"
 #include "daemon/cli/common/lost_files.h"
 #include "daemon/cli/common/progress.h"
 #include "daemon/cli/common/thefts.h"
+#include "daemon/cli/common/verdict.h"
 #include "daemon/cli/state/counts.h"
 
 namespace kinfs::daemon {
@@ -39,18 +39,9 @@ void print_refusals(std::FILE* out, const Status& s, const std::string& self) {
   }
 }
 
-void print_full_disks(std::FILE* out, const Status& s) {
-  for (const auto& problem : s.problems) {
-    if (problem.kind == Problem::Kind::kDiskFull || problem.kind == Problem::Kind::kHostFull)
-      fmt::print(out, "full disk         {}: {}\n", printable(problem.subject), problem.way_out);
-  }
-}
-
 void print_forks(std::FILE* out, const Status& s) {
   for (const auto& fork : s.forks)
     fmt::print(out, "forked file       {}, by {}\n", printable(fork.path), printable(fork.host));
-  const auto problem = std::ranges::find(s.problems, Problem::Kind::kFork, &Problem::kind);
-  if (problem != s.problems.end()) fmt::print(out, "                  {}\n", problem->way_out);
 }
 
 void print_removals(std::FILE* out, const Status& s, const std::string& self) {
@@ -66,14 +57,15 @@ void print_removals(std::FILE* out, const Status& s, const std::string& self) {
 
 void print_space(std::FILE* out, const Status& s, const std::string& self) {
   const auto& space = s.space;
-  const bool has_fixed_list = !s.cluster.by_invitation;
   for (const auto& kept : space.kept) {
     const auto& host = kept.host;
+    const auto is_near = [&](const Status::Host& one) { return one.name == host && !one.roaming; };
+    const bool may_be_lost = s.cluster.by_invitation && std::ranges::any_of(s.hosts, is_near);
     fmt::print(
         out,
         "space kept        {} on {} for {}, which is away and may have edited versions that were replaced since{}\n",
         bytes_words(kept.bytes), self, host,
-        has_fixed_list ? "" : "; if it is gone for good, run: kinfs leave --lost " + host);
+        may_be_lost ? "; if it is gone for good, run: kinfs leave --lost " + host : "");
   }
   const auto& away = space.waits_for;
   if (away.empty()) return;
@@ -94,7 +86,7 @@ void print_damage(std::FILE* out, const Status& s, const std::string& self) {
   const auto& database = s.database;
   if (const auto n = database.incomplete; n != 0) {
     fmt::print(out,
-               "incomplete        {} of {} partitions may lack data on {}, as after a reboot or on a new or damaged "
+               "incomplete        {} of {} partitions may lack data on {}, as on a new or damaged "
                "disk; other hosts serve it, and copy it back\n",
                n, database.partitions, self);
   }
@@ -104,6 +96,16 @@ void print_damage(std::FILE* out, const Status& s, const std::string& self) {
         "incomplete        parts of large files may be missing on {}; other hosts serve them, and copy them back\n",
         self);
   }
+  if (const auto& scrub = s.scrub; scrub.damaged != 0) {
+    fmt::print(out,
+               "damaged data      {} found on {} since it started, {} repaired from other hosts, {} "
+               "cannot be repaired now. Check the disk\n",
+               count_words(scrub.damaged, "piece", "pieces"), self, scrub.mended, scrub.beyond_repair);
+  }
+}
+
+void print_databases(std::FILE* out, const Status& s, const std::string& self) {
+  const auto& database = s.database;
   if (const auto& what = database.damage; !what.empty()) {
     fmt::print(out, "damaged database  a part of it cannot be read on {}, and is not served there: {}\n", self,
                printable(what));
@@ -113,12 +115,6 @@ void print_damage(std::FILE* out, const Status& s, const std::string& self) {
                "kept database     {} on {} is damaged, and may hold data that no other host has; delete it when you no "
                "longer need it\n",
                printable(kept), self);
-  }
-  if (const auto& scrub = s.scrub; scrub.damaged != 0) {
-    fmt::print(out,
-               "damaged data      {} found on {} since it started, {} repaired from other hosts, {} "
-               "cannot be repaired now. Check the disk\n",
-               count_words(scrub.damaged, "piece", "pieces"), self, scrub.mended, scrub.beyond_repair);
   }
 }
 
@@ -139,14 +135,6 @@ void print_lost(std::FILE* out, const Status& s) {
   }
 }
 
-void print_copies(std::FILE* out, const Status& s) {
-  if (const auto& local = s.copies.local; local.files != 0) {
-    fmt::print(out, "local folders     {} ({}){}, on {} alone and without a history\n",
-               count_words(local.files, "file", "files"), bytes_words(local.bytes),
-               local.counting ? " as counted so far" : "", s.node.name);
-  }
-}
-
 void print_backups(std::FILE* out, const Status& s) {
   if (s.backups.empty()) fmt::print(out, "backup            none; `kinfs backup REPOSITORY` makes one\n");
   for (const auto& one : s.backups) {
@@ -159,10 +147,6 @@ void print_backups(std::FILE* out, const Status& s) {
       fmt::print(out, "                  the attempt of {} has failed{}\n", *one.last_failed,
                  one.failure ? ": " + printable(*one.failure) : "");
     }
-  }
-  for (const auto& problem : s.problems) {
-    if (problem.kind == Problem::Kind::kBackupOverdue)
-      fmt::print(out, "                  overdue: {}\n", printable(problem.way_out));
   }
 }
 
@@ -205,7 +189,22 @@ void print_members(std::FILE* out, const Status& s, const std::string& self) {
 /// A host that has moved still names the address of its configuration.
 std::string shown_address(const Status::Host& host) { return host.reached_at.value_or(host.address); }
 
-void print_hosts(std::FILE* out, const Status& s, const std::string& self) {
+std::string_view state_words(const Status::Host& host) {
+  if (host.full) return "full";
+  return host.roaming && !host.is_up() ? "away" : name_of(host.state);
+}
+
+/// Prints a short line for each host, which begins with its name.
+void print_host_list(std::FILE* out, const Status& s) {
+  for (const auto& h : s.hosts) {
+    auto words = h.is_self ? std::string("this host") : h.is_up() ? "up" : h.roaming ? "away" : "down";
+    if (h.full) words += ", its disk is full";
+    if (!h.is_up()) words += ", " + last_seen_words(h);
+    fmt::print(out, "{:<17} {}\n", h.name, words);
+  }
+}
+
+void print_host_table(std::FILE* out, const Status& s, const std::string& self) {
   std::size_t name_width = 8, address_width = 8;
   for (const auto& h : s.hosts) {
     name_width = std::max(name_width, h.name.size() + 3);
@@ -215,14 +214,12 @@ void print_hosts(std::FILE* out, const Status& s, const std::string& self) {
              "TO SEND");
   for (const auto& h : s.hosts) {
     const auto& name = h.name;
-    const bool is_away = h.roaming && h.state == Status::Host::State::kDown;
     fmt::print(out, "{:<{}} {:<{}} {:<7} {:<21} {}\n", name + (name == self ? " *" : ""), name_width, shown_address(h),
-               address_width,
-               h.full    ? "full"
-               : is_away ? "away"
-                         : name_of(h.state),
-               h.last_seen.value_or("never"), h.hints);
+               address_width, state_words(h), h.last_seen.value_or("never"), h.hints);
   }
+}
+
+void print_broken_links(std::FILE* out, const Status& s, const std::string& self) {
   for (const auto& h : s.hosts) {
     const auto& by = h.reached_by;
     if (by.empty()) continue;
@@ -241,7 +238,6 @@ void print_own_copy(std::FILE* out, const Status& s, const std::string& self) {
     return;
   }
   fmt::print(out, "roaming           {} works on its own copy, and has {} to send\n", self, changes_words(s.only_here));
-  if (const auto words = withheld_words(s); !words.empty()) fmt::print(out, "                  {}\n", words);
   std::uint64_t coming = 0;
   for (const auto& h : s.hosts) coming += h.keeps_for_this.value_or(0);
   if (coming != 0) fmt::print(out, "not here          {}, on the way from the others\n", changes_words(coming));
@@ -272,25 +268,16 @@ void print_own_copy(std::FILE* out, const Status& s, const std::string& self) {
   }
 }
 
-/// Whether a host without problems has counted two copies of each file.
-bool has_two_copies(const Status& s) {
-  return s.quorum.n > 1 && s.only_here == 0 && !s.alone_since && s.copies.local.files == 0;
-}
-
-void print_verdict(std::FILE* out, const Status& s) {
-  if (s.is_safe() && s.conflicts.value_or(0) != 0) {
-    return fmt::print(out, "\n{}, but {}.\n", has_two_copies(s) ? "All files are safe" : "Nothing is lost",
-                      conflicts_words(static_cast<int>(*s.conflicts)));
+void print_verdict(std::FILE* out, const Verdict& verdict) {
+  fmt::print(out, "{}\n", verdict.headline);
+  for (const auto& file : verdict.files) fmt::print(out, "  {}\n", file);
+  for (const auto& note : verdict.notes) fmt::print(out, "{}\n", note);
+  if (verdict.problems.empty()) return;
+  fmt::print(out, "\n{}\n", verdict.tone == Verdict::Tone::kWarn ? "This needs attention:" : "This is under way:");
+  for (const auto& [words, way_out] : verdict.problems) {
+    fmt::print(out, "- {}\n", words);
+    if (!way_out.empty()) fmt::print(out, "  What to do: {}\n", way_out);
   }
-  if (s.is_safe() && s.alone_since)
-    return fmt::print(out, "\nNothing is wrong here, but no other host has answered since {}.\n", *s.alone_since);
-  for (const auto& other : items_of(s.instances)) {
-    if (s.is_safe() && other.state != Status::Instance::State::kSafe &&
-        other.state != Status::Instance::State::kUnknown)
-      return fmt::print(out, "\nThis instance is well, but see `kinfs status --instance {}`.\n", other.name);
-  }
-  fmt::print(out, "\n{}\n", s.is_safe() ? "Everything is as it should be." : "This needs attention.");
-  for (const auto& problem : s.problems) fmt::print(out, "- {}\n", printable(problem.words));
 }
 
 void print_line(std::FILE* out, const Status& s) {
@@ -305,24 +292,10 @@ void print_line(std::FILE* out, const Status& s) {
   if (const auto words = pause_words(s); !words.empty()) fmt::print(out, "paused            {}\n", words);
 }
 
-}  // namespace
-
-void print_instances(std::FILE* out, const std::vector<Status::Instance>& all) {
-  const char* title = "instances";
-  for (const auto& one : all) {
-    const auto mounts = fmt::format("{}", fmt::join(one.mounts, ", "));
-    fmt::print(out, "{:<18}{}{}: {}, {}\n", std::exchange(title, ""), one.name, one.is_shown ? " (shown here)" : "",
-               name_of(one.state), mounts.empty() ? "not mounted" : "at " + printable(mounts));
-  }
-}
-
-void print_status(std::FILE* out, const Status& s) {
-  const auto& self = s.node.name;
-  print_hosts(out, s, self);
-  print_what_others_say(out, s);
+/// Prints the lines that only --verbose shows.
+void print_figures(std::FILE* out, const Status& s, const std::string& self) {
   const auto& disk = s.disk;
   const auto& q = s.quorum;
-  fmt::print(out, "\n");
   fmt::print(out, "replicas          {} of each file; a read asks {}, and a write waits for {}\n",
              count_words(q.n, "copy", "copies"), count_words(q.r, "host", "hosts"), q.w);
   const auto roams = [](const Status::Host& h) { return h.roaming; };
@@ -333,8 +306,6 @@ void print_status(std::FILE* out, const Status& s) {
   }
   if (roaming != 0)
     fmt::print(out, "                  that counts only near hosts; roaming hosts may have more: see `kinfs copies`\n");
-  print_copies(out, s);
-  print_backups(out, s);
   fmt::print(out, "under-replicated  {} (changes that {} keeps for hosts that lack them)\n", s.hints, self);
   if (s.node.roaming) print_own_copy(out, s, self);
   fmt::print(out, "degraded          {} writes and {} reads since {} started, {} ago\n", s.degraded_puts,
@@ -348,41 +319,69 @@ void print_status(std::FILE* out, const Status& s) {
   }
   fmt::print(out, "disk              {}: {} of {} free, about {} rows, {} in blocks\n", disk.path,
              bytes_words(disk.free), bytes_words(disk.total), disk.rows, bytes_words(disk.block_bytes));
-  if (disk.lacks_holes) {
-    fmt::print(out,
-               "                  warning: its file system has no holes, so the space of removed large files is never "
-               "free again; move the data to another one, see \"A data disk without holes\" in kinfsd(8)\n");
-  } else if (const auto after_s = disk.room_after_s; disk.full && after_s != 0) {
-    fmt::print(out,
-               "                  full: remove files, on another host if that fails here; their space is free again "
-               "after {} or more\n",
-               seconds_words(after_s));
-  }
-  print_full_disks(out, s);
   if (s.alone_since) fmt::print(out, "alone             {} has reached no other host since {}\n", self, *s.alone_since);
   print_line(out, s);
-  print_format(out, s);
   print_mounts(s, out);
-  print_instances(out, items_of(s.instances));
-  print_members(out, s, self);
   print_stolen(s, out);
-  if (auto cut = s.cut; !cut.empty()) {
-    std::sort(cut.begin(), cut.end());
-    fmt::print(out, "cut               all traffic with {} is dropped\n", fmt::join(cut, ", "));
-  }
   print_refusals(out, s, self);
   if (const auto n = s.dot_clashes; n != 0) {
     fmt::print(out, "damaged history   {}: two versions under one number; was a data directory copied?\n", n);
   }
-  print_forks(out, s);
   print_removals(out, s, self);
   print_space(out, s, self);
   print_damage(out, s, self);
   print_lost(out, s);
+}
+
+void print_disk_warnings(std::FILE* out, const Status::Disk& disk) {
+  if (disk.lacks_holes) {
+    fmt::print(out,
+               "data disk         warning: its file system has no holes, so the space of removed large files is never "
+               "free again; move the data to another one, see \"A data disk without holes\" in kinfsd(8)\n");
+  } else if (const auto after_s = disk.room_after_s; disk.full && after_s != 0) {
+    fmt::print(out,
+               "data disk         full: remove files, on another host if that fails here; their space is free again "
+               "after {} or more\n",
+               seconds_words(after_s));
+  }
+}
+
+}  // namespace
+
+void print_instances(std::FILE* out, const std::vector<Status::Instance>& all) {
+  const char* title = "instances";
+  for (const auto& one : all) {
+    const auto mounts = fmt::format("{}", fmt::join(one.mounts, ", "));
+    fmt::print(out, "{:<18}{}{}: {}, {}\n", std::exchange(title, ""), one.name, one.is_shown ? " (shown here)" : "",
+               name_of(one.state), mounts.empty() ? "not mounted" : "at " + printable(mounts));
+  }
+}
+
+void print_status(std::FILE* out, const Status& s, bool verbose) {
+  const auto& self = s.node.name;
+  print_verdict(out, verdict_on(s));
+  fmt::print(out, "\n");
+  verbose ? print_host_table(out, s, self) : print_host_list(out, s);
+  print_broken_links(out, s, self);
+  if (verbose) print_what_others_say(out, s);
+  fmt::print(out, "\n");
+  if (verbose) print_figures(out, s, self);
+  print_backups(out, s);
+  print_disk_warnings(out, s.disk);
+  if (const auto words = withheld_words(s); !words.empty()) fmt::print(out, "withheld          {}\n", words);
+  print_format(out, s);
+  print_instances(out, items_of(s.instances));
+  // The first line tells of a first copy.
+  if (verbose || s.tasks.empty() || !s.is_safe()) print_members(out, s, self);
+  if (auto cut = s.cut; !cut.empty()) {
+    std::sort(cut.begin(), cut.end());
+    fmt::print(out, "cut               all traffic with {} is dropped\n", fmt::join(cut, ", "));
+  }
+  print_forks(out, s);
+  print_databases(out, s, self);
   print_lost_files(s, out);
   print_clocks(out, s);
   for (const auto& notice : items_of(s.notices)) fmt::print(out, "notice            {}\n", notice);
-  print_verdict(out, s);
 }
 
 }  // namespace kinfs::daemon

@@ -26,7 +26,7 @@ namespace {
 constexpr std::int64_t kStatusEveryMs = 2000;
 constexpr std::size_t kLabelColumns = 18;
 
-std::string status_as_text(const Status& status) {
+std::string status_as_text(const Status& status, bool verbose) {
   std::string text;
   cookie_io_functions_t calls{};
   calls.write = [](void* to, const char* bytes, std::size_t size) {
@@ -35,7 +35,7 @@ std::string status_as_text(const Status& status) {
   };
   std::unique_ptr<std::FILE, int (*)(std::FILE*)> stream(::fopencookie(&text, "w", calls), std::fclose);
   if (!stream) throw std::bad_alloc();
-  print_status(stream.get(), status);
+  print_status(stream.get(), status, verbose);
   stream.reset();
   return text;
 }
@@ -65,7 +65,7 @@ std::string task_lines(const Status& status, std::map<std::string, Meter>& meter
   return out;
 }
 
-/// Returns what draws `text` over the last screen. A text that is too long loses its middle, so the verdict stays.
+/// Returns what draws `text` over the last screen. A text that is too long loses its end, so the verdict stays.
 /// No mode of the terminal is changed, so a signal leaves nothing to clean up.
 std::string screen_of(const std::string& text, TerminalSize size) {
   std::vector<std::string> rows;
@@ -76,19 +76,15 @@ std::string screen_of(const std::string& text, TerminalSize size) {
   }
   if (const auto room = std::max<std::ptrdiff_t>(static_cast<std::ptrdiff_t>(size.rows) - 1, 3);
       std::ssize(rows) > room) {
-    const auto verdict = std::find(rows.rbegin(), rows.rend(), "") - rows.rbegin();
-    const auto kept = std::min(verdict, room / 2);
-    const auto head = std::min(room - kept - 1, std::ssize(rows) - verdict);
-    const auto gap = rows.erase(rows.begin() + head, rows.end() - verdict);
-    rows.insert(gap, wrapped("... (a larger window shows more)", size.columns - 1).front());
     rows.resize(static_cast<std::size_t>(room));
+    rows.back() = wrapped("... (a larger window shows more)", size.columns - 1).front();
   }
   return fmt::format("\033[H{}\033[K\n\033[J", fmt::join(rows, "\033[K\n"));
 }
 
 }  // namespace
 
-int watch_status(const std::function<Result<Status>()>& look, bool json) {
+int watch_status(const std::function<Result<Status>()>& look, bool json, bool verbose) {
   std::map<std::string, Meter> meters;
   for (bool is_first = true;; is_first = false) {
     const auto began_ms = detail::mono_now_ms();
@@ -98,7 +94,8 @@ int watch_status(const std::function<Result<Status>()>& look, bool json) {
     if (!json) {
       const auto terminal = terminal_at(STDOUT_FILENO);
       auto text = watch_heading() + (terminal ? "; Ctrl-C ends it\n" : "\n");
-      text += status ? task_lines(*status, meters) + "\n" + status_as_text(*status) : "\n" + status.error().text + "\n";
+      text += status ? task_lines(*status, meters) + "\n" + status_as_text(*status, verbose)
+                     : "\n" + status.error().text + "\n";
       text = printable_lines(text);
       print_raw(stdout, terminal ? screen_of(text, *terminal) : text + '\n');
     } else if (status) {

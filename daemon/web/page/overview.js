@@ -8,34 +8,16 @@ import {ago, count, date, pathLabel, pathText, size} from './words.js';
 const MOST_ROWS_UNASKED = 20000;  // a count of so many takes about a second
 const CHANGE_TONES = {created: 'good', removed: 'bad', changed: 'calm', moved: 'calm'};
 
-/** The headline of a host without problems. Files are safe only if two copies of each are counted. */
-function goodNews(status) {
-  if (status.only_here > 0) return 'Your changes are on their way';
-  if (status.quorum.n < 2) return 'In order, but files may have only one copy';
-  if (status.alone_since) return 'Nothing is wrong here';
-  return status.copies.local.files > 0 ? 'All shared files are safe' : 'All files are safe';
-}
-
-function copiesWords({copies}) {
-  const words = [];
-  if (copies && copies.lost > 0) words.push(`No host has all of ${count(copies.lost, 'file')}; see \`kinfs copies\`.`);
-  if (copies && copies.local.files > 0) {
-    words.push(`Local folders hold ${count(copies.local.files, 'file')} (${size(copies.local.bytes)}) here alone.`);
-  }
-  return words.join(' ');
-}
-
+/** The words are those of `kinfs status`; see daemon/cli/common/verdict.h. */
 function verdict(overview) {
-  const {status, conflicts} = overview;
-  const up = status.hosts.filter(host => host.state === 'up').length;
+  const {verdict: {tone, headline, files, notes, problems}, conflicts} = overview;
   const waiting = conflicts ? conflicts.count : 0;
-  const reach = status.hosts.length === 1 ? 'This is the only host, so each file has one copy; see `kinfs invite`.' :
-    `${up} of ${status.hosts.length} hosts are in reach.`;
-  const copies = copiesWords(status);
-  return h('section.verdict', h(`span.seal.${status.safe ? 'good' : 'warn'}`, icon(status.safe ? 'check' : 'alert')),
-    h('div.grow', h('h1', status.safe ? goodNews(status) : 'This needs attention'),
-      h('p.muted', withCode(status.safe ? reach : status.attention.join(' · '))),
-      copies !== '' && h('p.muted', withCode(copies))),
+  return h('section.verdict', h(`span.seal.${tone}`, icon(tone === 'warn' ? 'alert' : 'check')),
+    h('div.grow', h('h1', headline),
+      files.map(file => h('p.muted', file)),
+      notes.map(note => h('p.muted', withCode(note))),
+      problems.map(({words, way_out: wayOut}) =>
+        h('p', withCode(words), wayOut !== '' && h('span.muted', withCode(` · What to do: ${wayOut}`))))),
     h('div.actions', hostButtons(overview)),
     waiting > 0 && h('a.button.primary', {href: '#conflicts'}, `Settle ${count(waiting, 'conflict')}`));
 }
@@ -74,7 +56,7 @@ function hostMap(hosts, self) {
 
 function hostRow(host, self) {
   const {tone, word} = stateOf(host);
-  const seen = host.last_seen ? `Last seen ${date(Date.parse(host.last_seen))}` : 'Not seen since this host started';
+  const seen = host.last_seen ? `Last seen ${date(Date.parse(host.last_seen))}` : 'Not seen yet';
   return h('li', h('div.grow', h('strong', host.name),
     h('span.muted', host.name === self && ' · this host', host.roaming && ' · roaming'),
     h('p.muted', host.state === 'up' ? host.address.replace('tcp://', '') : seen),
