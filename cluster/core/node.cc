@@ -115,7 +115,9 @@ UpkeepState Node::upkeep_state() {
 void Node::receive(Message message, Time now) {
   auto& node = *parts_;
   node.begin_round(now);
-  if (message.to != node.run.config.self || !node.ring.peers.is_member(message.from)) return;
+  if (message.to != node.run.config.self) return;
+  node.inviter.heard(message);
+  if (!node.ring.peers.is_member(message.from)) return;
   if (node.ring.bans.has(message.from) && !node.run.bug(PlantedBug::kHearBanned)) return;
   if (!node.heartbeat.note_format(message)) return;
   node.run.count(&Counters::messages_in);
@@ -192,6 +194,7 @@ void Node::tick(Time now) {
   node.deferred.look_again();
   node.membership.tick();
   node.bans.tick();
+  node.inviter.tick();
   node.volumes.tick();
   node.transition.tick();
   node.horizon.tick();
@@ -208,6 +211,8 @@ void Node::wake(Time now) {
   parts_->run.rest.work(parts_->run.now.mono_ms);
   parts_->run.rest.watch(parts_->run.now.mono_ms);
 }
+
+Result<bool> Node::meet(NodeId inviter) { return parts_->inviter.meet(inviter); }
 
 std::vector<Effect> Node::take_effects() {
   auto& node = *parts_;

@@ -59,6 +59,11 @@ class Node {
   void wake(Time now);
   /// Whether peers() is up to date: after wake(), once each peer has answered or is suspected.
   bool knows_peers() const;
+  /// Exchanges gossip with a host whose invitation code a person has given, although that host may be in no layout
+  /// here (members/inviter.h). The runner must let its messages through. Call it after wake(), each second at least,
+  /// until it returns true: that host has answered, and is a member by the layouts on this disk. Fails with kRefused
+  /// for a host that is banned or no member, or that a banned host has let in. Has no effects.
+  Result<bool> meet(NodeId inviter);
   /// Returns the effects of the last input, which the runner must carry out in order.
   std::vector<Effect> take_effects();
 

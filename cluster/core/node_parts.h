@@ -13,6 +13,7 @@
 #include "cluster/core/locks/lock_coordinator.h"
 #include "cluster/core/members/bans.h"
 #include "cluster/core/members/heartbeat.h"
+#include "cluster/core/members/inviter.h"
 #include "cluster/core/members/membership.h"
 #include "cluster/core/members/transition.h"
 #include "cluster/core/members/volume_table.h"
@@ -91,6 +92,7 @@ struct NodeParts : Core {
   Membership membership{{run, ring, disk, effects, net},
                         {[this] { anti_entropy.members_changed(); }, [this](Gossip& out) { horizon.add_to(out); }}};
   BanKeeper bans{{run, ring, disk, effects, net}, membership};
+  Inviter inviter{{run, ring, net}, membership, bans};
   VolumeTable volumes{{run, ring, disk, effects, net}};
   Heartbeat heartbeat{
       {run, ring, disk, backlog, guards, net}, membership, volumes, horizon, anti_entropy, contacts, tree_refs};

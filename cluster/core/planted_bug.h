@@ -76,6 +76,7 @@ enum class PlantedBug : std::uint32_t {
   kGossipBans,            // a node learns of a theft by gossip alone, and not by the first message
   kForgetBans,            // a start forgets which hosts were stolen
   kTrustAccomplices,      // a host that a stolen one lets in stays a member
+  kIgnoreInviter,         // a member that is given a new code drops the gossip of the host that has printed it
   kFloodThinLine,         // the line of a roaming host is taken for a fast one
   kRememberRowsAlone,     // a journal sends remembered rows before their blocks
   kRemoveFirst,           // a removal leaves a roaming host before the large file that takes its place

@@ -63,7 +63,11 @@ PeerFinder::PeerFinder(cluster::EventLoop& loop, const Config& config, Host& hos
 }
 
 std::vector<Command> PeerFinder::commands() {
-  return {command_for<AddressesCall>(std::bind_front(&PeerFinder::answer, this), Command::When::kAtOnce)};
+  auto meeting =
+      command_for<MeetCall>([this](const Call&, const auto& request, const auto& respond) { respond(meet(request)); },
+                            Command::When::kAtOnce);
+  meeting.access = Access::kAdmins;
+  return {command_for<AddressesCall>(std::bind_front(&PeerFinder::answer, this), Command::When::kAtOnce), meeting};
 }
 
 void PeerFinder::report(Status& status) const {
@@ -159,8 +163,9 @@ void PeerFinder::interfaces_changed() {
 
 void PeerFinder::tell_transport(NodeId node) {
   auto all = book_.addresses(node);
-  const auto& more = peers_.at(node).announced_from;
-  all.insert(all.end(), more.begin(), more.end());
+  const auto& peer = peers_.at(node);
+  all.insert(all.end(), peer.announced_from.begin(), peer.announced_from.end());
+  all.insert(all.end(), peer.invited_from.begin(), peer.invited_from.end());
   transport_.set_addresses(node, std::move(all));
 }
 
@@ -236,6 +241,31 @@ void PeerFinder::take(const Entries& entries, NodeId from) {
     is_unsaved_ = true;
     tell_transport(entry.node);
   }
+}
+
+// --- From a person ---
+
+Result<MeetResponse> PeerFinder::meet(const MeetRequest& inviter) {
+  const auto& numbers = inviter.numeric_addresses;
+  const auto is_numeric = [](const std::string& one) {
+    return check_dialled(one) && cluster::is_number(parts_of_address(one).first);
+  };
+  if (inviter.public_key.size() != cluster::kKeyBytes || !check_name(inviter.name) || !check_dialled(inviter.address) ||
+      !std::ranges::all_of(numbers, is_numeric))
+    return fail(Errc::kInvalid, "the code has no valid name, address or key; ask for another one");
+  const auto node = cluster::node_id_of(inviter.public_key);
+  host_.node().wake(platform_.now());
+  const auto has_met = host_.node().meet(node);
+  if (!has_met) return tl::unexpected(has_met.error());
+  const auto members = host_.node().members();
+  if (std::ranges::count(members, node, &Member::node) == 0) {
+    transport_.set_members({Member{node, inviter.name, inviter.address, inviter.public_key}});
+  } else if (peers_.contains(node) && peers_.at(node).invited_from != numbers) {
+    // A member may have moved while this host was away.
+    peers_.at(node).invited_from = numbers;
+    tell_transport(node);
+  }
+  return MeetResponse{*has_met};
 }
 
 // --- On disk ---

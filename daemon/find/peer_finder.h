@@ -10,6 +10,7 @@
 
 #include "cluster/net/zmq_transport.h"
 #include "daemon/base/config.h"
+#include "daemon/base/meet_call.h"
 #include "daemon/base/packed_call.h"
 #include "daemon/find/address_book.h"
 #include "daemon/find/beacon.h"
@@ -50,6 +51,7 @@ class PeerFinder : public Service {
     bool is_told = false;  // this host's addresses, since these or the connection last changed
     cluster::ZmqTransport::Ends ends;
     std::vector<std::string> announced_from;  // the latest first
+    std::vector<std::string> invited_from;    // by its last code
     Backoff waking{1000, 600'000};            // a peer may be heard for weeks, and take no connection
   };
   using Entries = std::vector<AddressEntry>;
@@ -65,6 +67,7 @@ class PeerFinder : public Service {
   void call(NodeId node);
   void answer(const Call& call, const Entries& theirs, const Respond<AddressesCall>& respond);
   void take(const Entries& entries, NodeId from);
+  Result<MeetResponse> meet(const MeetRequest& inviter);
   void tell_transport(NodeId node);
   Bytes file_content() const;
   void save();

@@ -14,7 +14,7 @@ add_library(kinfs_simulation STATIC
             mixed_rivals.cc local_host.cc album.cc costs.cc year.cc start_checker.cc)
 target_sources(kinfs_simulation PRIVATE verdict.cc scenario_files.cc disk_truth.cc copy_checker.cc scenario_copies.cc
                                         decay.cc cases.cc crowding.cc scenario_room.cc)
-target_sources(kinfs_simulation PRIVATE project.cc)
+target_sources(kinfs_simulation PRIVATE project.cc scenario_meeting.cc)
 target_sources(kinfs_simulation PRIVATE settings.cc office.cc)
 target_link_libraries(kinfs_simulation PUBLIC kinfs_codec kinfs_mem_store kinfs_host kinfs_control
                       PRIVATE spdlog::spdlog)
@@ -88,6 +88,8 @@ scenario_finds(67_rest trust-resting-peers)
 scenario_finds(68_standstill count-standstill)
 scenario_finds(63_stolen_host hear-banned gossip-bans forget-bans)
 scenario_finds(64_thief_lets_a_host_in trust-accomplices)
+scenario_finds(180_a_laptop_takes_a_new_code ignore-inviter)
+scenario_finds(181_a_code_from_the_thief trust-accomplices)
 scenario_finds(82_twelve_hosts lease-keys hint-for-all)
 scenario_finds(84_laptops_meet trust-carrier carry-in-any-order carry-rows-alone)
 scenario_finds(85_laptop_meets_a_thief carry-for-thieves)

@@ -122,6 +122,7 @@ const std::map<std::string, PlantedBug> kBugs{
     {"gossip-bans", PlantedBug::kGossipBans},
     {"forget-bans", PlantedBug::kForgetBans},
     {"trust-accomplices", PlantedBug::kTrustAccomplices},
+    {"ignore-inviter", PlantedBug::kIgnoreInviter},
     {"flood-thin-line", PlantedBug::kFloodThinLine},
     {"remember-rows-alone", PlantedBug::kRememberRowsAlone},
     {"send-unguarded", PlantedBug::kSendUnguarded},

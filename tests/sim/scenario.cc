@@ -21,6 +21,7 @@
 #include "sim/recovery.h"
 #include "sim/scenario_copies.h"
 #include "sim/scenario_files.h"
+#include "sim/scenario_meeting.h"
 #include "sim/scenario_room.h"
 #include "sim/verdict.h"
 #include "sim/world.h"
@@ -141,6 +142,7 @@ Result<void> Scenario::line(const Words& w) {
   if (world_ == nullptr) return bad("the first command is `hosts N`");
   if (auto done = files_ ? step_of_copies(*world_, w) : std::nullopt) return *done;
   if (auto done = step_of_room(*world_, w)) return *done;
+  if (auto done = step_of_meeting(*world_, w)) return *done;
   if (w.size() == 1) return step_of_one_word(w[0]);
   if (w[0] == "put" || w[0] == "remove") return put(w);
   if (w[0] == "status") return with_host(w[1], [&](std::size_t host) { return check_verdict(*world_, host, w); });

@@ -52,6 +52,7 @@
 //   recall HOST via HOST | release HOST via HOST   as stay and roam, likewise
 //   join-roaming HOST via HOST | roam HOST via HOST | stay HOST via HOST    with roaming hosts
 //   admit-roaming HOST via HOST         as join-roaming, and the first copy may still be under way
+//   meet HOST via HOST                  a member takes a new code; see scenario_meeting.h
 //   ban HOST via HOST                   reports it as stolen; it goes on running until `recover`
 //   banned HOST ...                     within a minute each other host that runs has banned and excused just these
 //   create|set|drop NAME TYPE via HOST  a volume; a dropped one has the type "removed" below

@@ -76,21 +76,30 @@ void BanKeeper::heard(const Message& message) {
   if (run_.bug(PlantedBug::kGossipBans) && !std::holds_alternative<Gossip>(message.body)) return;
   // A host that was removed as lost may be in the wrong hands, and must not shut the members out.
   if (membership_.known() && !membership_.shows_to(message.from)) return;
-  if (!message.bans.empty() && adopt(kinfs::merge(ring_.bans.all(), message.bans))) save();
+  take(message.bans);
+}
+
+void BanKeeper::take(const Bans& bans) {
+  if (!bans.empty() && adopt(kinfs::merge(ring_.bans.all(), bans))) save();
+}
+
+bool BanKeeper::would_ban_sender(const Message& message, const LayoutHistory& theirs) const {
+  auto all = with_accomplices(kinfs::merge(ring_.bans.all(), message.bans), ring_.placement.history());
+  return with_accomplices(std::move(all), theirs).contains(message.from);
 }
 
 void BanKeeper::look_at_layouts() {
   if (!ring_.bans.all().empty() && adopt(ring_.bans.all())) save();
 }
 
-Bans BanKeeper::with_accomplices(Bans bans) const {
+Bans BanKeeper::with_accomplices(Bans bans, const LayoutHistory& history) const {
   if (run_.bug(PlantedBug::kTrustAccomplices)) return bans;
   std::vector<NodeId> next;
   next.reserve(bans.size());
   for (const auto& [node, ban] : bans) next.push_back(node);
   while (!next.empty()) {
     const auto known = bans.at(next.back()).known;
-    const auto guests = let_in_by(ring_.placement.history(), next.back());
+    const auto guests = let_in_by(history, next.back());
     next.pop_back();
     for (const auto node : guests) {
       if (!known.contains(node) && bans.try_emplace(node, Ban{known, {}}).second) next.push_back(node);
@@ -100,7 +109,7 @@ Bans BanKeeper::with_accomplices(Bans bans) const {
 }
 
 bool BanKeeper::adopt(Bans next) {
-  next = with_accomplices(std::move(next));
+  next = with_accomplices(std::move(next), ring_.placement.history());
   next.erase(run_.config.self);
   if (next == ring_.bans.all()) return false;
   const bool has_more = next.size() > ring_.bans.all().size();

@@ -31,6 +31,10 @@ class BanKeeper : Uses<Run, Ring, OwnDisk, Effects, Network> {
   void ban(const Asker& asker, const std::string& host);
   /// Merges the bans that came with a message. Call it before anything else of the message is used.
   void heard(const Message& message);
+  /// Merges bans of a sender that is trusted.
+  void take(const Bans& bans);
+  /// Whether the sender would be banned here once its bans and its layouts, `theirs`, are merged.
+  bool would_ban_sender(const Message& message, const LayoutHistory& theirs) const;
   /// Bans the hosts that banned ones have let in. Call it when the layouts may have changed.
   void look_at_layouts();
   void tick();
@@ -39,8 +43,8 @@ class BanKeeper : Uses<Run, Ring, OwnDisk, Effects, Network> {
  private:
   /// Fails with kNotFound, and with kInvalid when several hosts have or had that name.
   Result<NodeId> find(const std::string& host) const;
-  /// Returns `bans`, and bans of the hosts that the banned ones have let in since.
-  Bans with_accomplices(Bans bans) const;
+  /// Returns `bans`, and bans of the hosts that the banned ones have let in since, as far as `history` tells.
+  Bans with_accomplices(Bans bans, const LayoutHistory& history) const;
   /// Goes by `next` from now on. Returns whether that changes anything; the caller must save then.
   bool adopt(Bans next);
   /// `done` gets the error if the disk does not take the bans. tick() then tries again.
