@@ -8,6 +8,7 @@
 #include <optional>
 #include <string>
 
+#include "daemon/base/status.h"
 #include "fs/format/fields.h"
 #include "storage/model/key.h"
 
@@ -24,10 +25,20 @@ struct BackupRecord {
   std::int64_t daily_since_ms = 0;
   std::int64_t failed_ms = 0;  // 0 again after a good backup
   std::string failure;
+  std::string daily_key;  // the public key of the host with the timer, in hexadecimal; empty: only its name is known
+  static constexpr int kFirstFields = 8;
   static auto fields(auto& v) {
-    return std::tie(v.host, v.repository, v.good_ms, v.files, v.bytes, v.daily_since_ms, v.failed_ms, v.failure);
+    return std::tie(v.host, v.repository, v.good_ms, v.files, v.bytes, v.daily_since_ms, v.failed_ms, v.failure,
+                    v.daily_key);
   }
 
+  /// Whether the host of this daily backup is no member any more. A later one may have its name.
+  bool has_lost_its_host(const Status& status) const {
+    const auto is_it = [this](const Status::Host& one) {
+      return daily_key.empty() ? one.name == host : one.public_key == daily_key;
+    };
+    return daily_since_ms != 0 && status.cluster.knows_members && std::ranges::none_of(status.hosts, is_it);
+  }
   RowKey key() const {
     return {kVolumeHome, kBackupsPartition, Bytes(bytes_view(short_sha256(host + '\0' + repository)))};
   }

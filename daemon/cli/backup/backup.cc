@@ -64,6 +64,7 @@ class BackupRun {
   Result<Restic> open_repository();
   Result<void> create_repository(const Restic& restic, const Error& absent);
   Result<void> set_up_daily();
+  void claim_daily(std::int64_t now_ms);
   Result<Restic::Saved> save(const Restic& restic);
   void print_success(const Restic::Saved& saved) const;
   Error same_disk_error() const;
@@ -102,7 +103,10 @@ Result<void> BackupRun::create_repository(const Restic& restic, const Error& abs
   fmt::print("Made the repository {}.\n", printable(record_.repository));
   if (record_.good_ms == 0) return {};
   // That backup has gone with the earlier repository.
-  record_ = {.host = record_.host, .repository = record_.repository, .daily_since_ms = record_.daily_since_ms};
+  record_ = {.host = record_.host,
+             .repository = record_.repository,
+             .daily_since_ms = record_.daily_since_ms,
+             .daily_key = record_.daily_key};
   return write_backup_record(socket_, record_);
 }
 
@@ -175,10 +179,18 @@ Result<void> BackupRun::set_up_daily() {
     fmt::print("A timer repeats this backup each day{}. `{} backup --stop` ends that.\n",
                host->first.is_of_user() ? " while you are logged in" : "", kinfs_command(socket_));
   }
-  if (record_.daily_since_ms == 0) record_.daily_since_ms = cluster::EventLoop::wall_ms();
-  return end_daily_records(socket_, records_, record_.repository).and_then([this](int /*count*/) {
-    return write_backup_record(socket_, record_);
-  });
+  claim_daily(cluster::EventLoop::wall_ms());
+  return end_daily_records(socket_, records_, record_.repository)
+      .and_then([this](int /*count*/) { return write_backup_record(socket_, record_); })
+      .and_then([this] { return take_over_daily_backups(socket_, status_); });
+}
+
+/// The record may be that of an earlier host with this name.
+void BackupRun::claim_daily(std::int64_t now_ms) {
+  if (record_.daily_since_ms == 0 || record_.has_lost_its_host(status_)) record_.daily_since_ms = now_ms;
+  for (const auto& host : status_.hosts) {
+    if (host.is_self) record_.daily_key = host.public_key;
+  }
 }
 
 Result<Restic::Saved> BackupRun::save(const Restic& restic) {
@@ -222,7 +234,7 @@ bool BackupRun::tell_cluster(Result<Restic::Saved> saved) {
     record_.files = saved->files;
     record_.bytes = saved->bytes;
     // The timer runs again, so the status must watch it again.
-    if (options_.is_scheduled && record_.daily_since_ms == 0) record_.daily_since_ms = record_.good_ms;
+    if (options_.is_scheduled) claim_daily(record_.good_ms);
   }
   record_.failed_ms = saved ? 0 : cluster::EventLoop::wall_ms();
   record_.failure =

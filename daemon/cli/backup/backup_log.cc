@@ -11,7 +11,8 @@ Result<std::vector<BackupRecord>> read_backup_records(const std::string& socket,
   if (!page) return pass(std::move(page));
   std::vector<BackupRecord> out;
   for (const auto& [key, row] : page->rows) {
-    if (auto record = backup_record_in(row); record && record->host == host) out.push_back(std::move(*record));
+    if (auto record = backup_record_in(row); record && (host.empty() || record->host == host))
+      out.push_back(std::move(*record));
   }
   return out;
 }
@@ -37,6 +38,13 @@ Result<int> end_daily_records(const std::string& socket, std::vector<BackupRecor
     ++count;
   }
   return count;
+}
+
+Result<void> take_over_daily_backups(const std::string& socket, const Status& status) {
+  auto records = read_backup_records(socket, "");
+  if (!records) return pass(std::move(records));
+  std::erase_if(*records, [&](const BackupRecord& record) { return !record.has_lost_its_host(status); });
+  return end_daily_records(socket, std::move(*records), "").map([](int /*count*/) {});
 }
 
 }  // namespace kinfs::daemon

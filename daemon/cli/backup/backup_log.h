@@ -9,12 +9,15 @@
 
 namespace kinfs::daemon {
 
-/// Returns the records of one host.
+/// Returns the records of one host; those of all if `host` is empty.
 Result<std::vector<BackupRecord>> read_backup_records(const std::string& socket, const std::string& host);
 /// Returns once the record is on disk.
 Result<void> write_backup_record(const std::string& socket, const BackupRecord& record);
 /// Ends the daily backup in each of `records` that has one, but for that to `kept_repository`. Returns their number.
 Result<int> end_daily_records(const std::string& socket, std::vector<BackupRecord> records,
                               const std::string& kept_repository);
+
+/// Ends each daily backup whose host is no member by `status`, since this host makes one now.
+Result<void> take_over_daily_backups(const std::string& socket, const Status& status);
 
 }  // namespace kinfs::daemon

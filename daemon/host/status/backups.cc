@@ -46,6 +46,15 @@ Problem overdue_problem(const Status::Backup& backup) {
                       backup.host)};
 }
 
+Problem ended_backup_problem(const Status::Backup& backup) {
+  return {Problem::Kind::kBackupOverdue, backup.host,
+          fmt::format("the daily backup of {} has ended, since the machine that made it is no longer a member",
+                      backup.host),
+          fmt::format("run `kinfs backup --daily REPOSITORY` on the host that is to make it now; see REPLACE A HOST in "
+                      "kinfs-howto(7). To do without it, run `kinfs backup --stop --host {}`",
+                      backup.host)};
+}
+
 }  // namespace
 
 void report_backups(const std::vector<std::pair<Bytes, Row>>& rows, std::int64_t now_ms, Status& status) {
@@ -63,7 +72,9 @@ void report_backups(const std::vector<std::pair<Bytes, Row>>& rows, std::int64_t
     if (record.daily_since_ms == 0 && !is_last_of_host) continue;
     auto& shown = status.backups.emplace_back(shown_backup(record, now_ms));
     shown.overdue = is_overdue(record, now_ms) && (!is_alone || record.host == status.node.name);
-    if (shown.overdue) status.problems.push_back(overdue_problem(shown));
+    const bool has_ended = record.has_lost_its_host(status);
+    shown.overdue |= has_ended;
+    if (shown.overdue) status.problems.push_back(has_ended ? ended_backup_problem(shown) : overdue_problem(shown));
   }
 }
 

@@ -1,4 +1,5 @@
-// Puts the backups of all hosts (daemon/base/backup_record.h) into the status, and names a daily one that is overdue.
+// Puts the backups of all hosts (daemon/base/backup_record.h) into the status, and names a daily one that is overdue,
+// or whose host is no member any more.
 //
 // Threading: the thread of the host.
 #pragma once

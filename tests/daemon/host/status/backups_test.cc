@@ -46,6 +46,24 @@ TEST(Backups, AHostThatIsAloneJudgesOnlyItsOwn) {
   EXPECT_EQ(status.problems[0].subject, "laptop");
 }
 
+TEST(Backups, ADailyOneWhoseHostIsGoneIsAProblemAtOnce) {
+  auto of_earlier_server = daily_backup("server", kToday);
+  of_earlier_server.daily_key = "0123";
+  for (const auto& record : {daily_backup("old", kToday), of_earlier_server}) {
+    const auto status = laptop_with_backups({record}, /*reaches_server=*/false);
+    ASSERT_EQ(status.problems.size(), 1U);
+    EXPECT_TRUE(status.backups.at(0).overdue);
+    EXPECT_NE(status.problems[0].way_out.find("--daily"), std::string::npos);
+  }
+  EXPECT_TRUE(laptop_with_backups({daily_backup("old", kToday, 0)}).problems.empty());
+}
+
+TEST(Backups, ARecordWithoutTheKeyOfItsHostIsRead) {
+  auto bytes = fs::pack(daily_backup("server", kToday));
+  bytes.resize(bytes.size() - sizeof(std::uint64_t));
+  EXPECT_EQ(fs::unpack<BackupRecord>(bytes).value().host, "server");
+}
+
 TEST(Backups, OfThoseMadeByHandOnlyTheLastIsListedAndNoneIsOverdue) {
   const auto status = laptop_with_backups({daily_backup("server", kOneDay, 0), daily_backup("server", 9 * kOneDay, 0)});
   const auto& listed = status.backups;
