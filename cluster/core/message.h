@@ -100,7 +100,9 @@ struct ChangeMemberRequest {
   };
   std::string host;  // name, or id in 16 hexadecimal digits
   Change change = Change::kLeave;
-  bool force = false;        // kExcuse: also when only half of the hosts or fewer can be reached
+  // kExcuse: also when only half of the hosts or fewer can be reached. kLeave: the daemon does not refuse for the local
+  // folders that the caller's count has named.
+  bool force = false;
   std::uint32_t weight = 1;  // at most kMaxWeight
   std::string zone;
 };

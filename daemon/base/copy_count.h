@@ -24,7 +24,8 @@ struct CountRequest {
   std::vector<std::string> without;  // names of hosts
   Intent intent = Intent::kLook;
   bool names_all = false;  // else only the files that are at risk or at stake, and the one at `path`
-  static auto fields(auto& v) { return std::tie(v.id, v.path, v.without, v.intent, v.names_all); }
+  bool only_local = false;  // counts no files but those of this host's local folders
+  static auto fields(auto& v) { return std::tie(v.id, v.path, v.without, v.intent, v.names_all, v.only_local); }
 };
 
 /// How many copies a file has. A host that is away counts by its last word.
@@ -47,9 +48,10 @@ struct CountedFile {
   /// A host of CountRequest::without has a part, or may have it, that no host has which answers and stays.
   bool is_at_stake = false;
   std::vector<std::string> hosts, in_part, away;  // that have all of it, some of it, or had it by their last word
+  Bytes contents = {};                            // of a file in a local folder: a digest of what a reader gets
   static auto fields(auto& v) {
     return std::tie(v.path, v.size, v.kind, v.standing, v.copies, v.is_at_risk, v.is_at_stake, v.hosts, v.in_part,
-                    v.away);
+                    v.away, v.contents);
   }
 };
 

@@ -6,6 +6,7 @@ target_sources(kinfs_cli PRIVATE common/ancestor.cc common/backup_password.cc co
                common/mounts.cc common/past_path.cc common/process.cc common/progress.cc common/progress_line.cc
                common/session.cc common/terminal.cc common/thefts.cc common/tree_walk.cc common/user_mounts.cc
                common/volume_lookup.cc common/waiting.cc)
+target_sources(kinfs_cli PRIVATE common/ejected.cc)
 target_sources(kinfs_cli PRIVATE tree/file_attributes.cc tree/file_copy.cc tree/open_path.cc tree/tree_copy.cc
                tree/tree_mirror.cc tree/tree_move.cc tree/writer_check.cc)
 target_sources(kinfs_cli PRIVATE watch/tree_watch.cc watch/watch.cc)
@@ -22,6 +23,7 @@ target_sources(kinfs_cli PRIVATE import/import.cc import/import_command.cc impor
                import/import_survey.cc import/originals.cc import/pattern_check.cc)
 target_sources(kinfs_cli PRIVATE export/eject.cc export/eject_survey.cc export/export.cc export/stored_tree.cc
                export/tree_export.cc)
+target_sources(kinfs_cli PRIVATE setup/new_code.cc setup/only_server.cc)
 target_sources(kinfs_cli PRIVATE setup/accept.cc setup/admission.cc setup/folders.cc setup/handing_over.cc
                setup/host_checks.cc setup/host_config.cc setup/importing.cc setup/invitations.cc setup/last_copies.cc
                setup/launcher.cc setup/leave.cc setup/mount_end.cc setup/mounting.cc setup/new_host.cc setup/nodes.cc

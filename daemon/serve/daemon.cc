@@ -510,7 +510,7 @@ void Daemon::Impl::on_request(Caller way, std::uint64_t connection, std::uint64_
   const auto caller = caller_of(asker, request);
   const auto* change = std::get_if<cluster::ChangeMemberRequest>(&request);
   if (caller == Caller::kAdmin && change != nullptr && change->change == cluster::ChangeMemberRequest::Change::kLeave &&
-      local_holders->holds_any()) {
+      local_holders->holds_any(change->force ? host->copies().counted_local_tops() : std::set<fs::DirectoryId>())) {
     return reply(asker, Error{Errc::kRefused,
                               "this host has files in local folders, and no other host has a copy of them. Mount it, "
                               "and remove them or move them elsewhere first; `kinfs local --list` shows the folders"});

@@ -8,9 +8,12 @@
 #include <cerrno>
 #include <filesystem>
 
+#include "daemon/cli/common/copy_counts.h"
+#include "daemon/cli/common/ejected.h"
 #include "daemon/cli/common/mounts.h"
 #include "daemon/cli/common/session.h"
 #include "daemon/cli/common/user_mounts.h"
+#include "daemon/cli/common/volume_lookup.h"
 #include "daemon/cli/export/eject_survey.h"
 #include "daemon/cli/tree/tree_mirror.h"
 #include "storage/base/whole_file.h"
@@ -132,6 +135,37 @@ void catch_up(TreeMirror& mirror, const OpenPath& mount) {
       stays(mount.path(), "is still being changed by other hosts, so the files that they change may be missing"));
 }
 
+/// The files of local folders that an eject takes along. No other host has them, so `kinfs leave` asks for them.
+class LocalCopies {
+ public:
+  explicit LocalCopies(const std::string& directory)
+      : socket_(socket_of_mount(directory, "")), volume_(volume_at(directory)) {}
+
+  /// Call it before the last pass. A file that is still the same afterwards was the same during that pass.
+  void list() {
+    const CountRequest request{.path = fs::path_prefix_of(volume_) + "/", .names_all = true, .only_local = true};
+    listed_ = count_copies(socket_, request, [this](const CountedFile& file) {
+                files_.push_back(file);
+              }).map([](const CountReport&) {});
+  }
+  void keep_copied(const TreeMirror& mirror, const OpenPath& mount) {
+    std::erase_if(files_, [&](const CountedFile& file) {
+      return !mirror.has_copied(mount, fs::split_volume(file.path).below.substr(1));
+    });
+  }
+  /// Call it when the copies have their place.
+  void note(const Status& status, const std::string& to) const {
+    const auto noted = files_.empty() ? listed_ : note_ejected(status.disk.path, volume_, to, files_);
+    if (!noted && (!files_.empty() || status.copies.local.files != 0))
+      complain("note: `kinfs leave` cannot know that the local folders are copied: " + noted.error().text);
+  }
+
+ private:
+  const std::string socket_, volume_;
+  std::vector<CountedFile> files_;
+  Result<void> listed_;
+};
+
 void print_ejected(const EjectOptions& options, TreeMirror& mirror) {
   mirror.keeping().print_notes();
   fmt::print("{} is now a plain folder with {}. Changes in it are not shared.\n", printable(options.to),
@@ -146,6 +180,7 @@ void print_ejected(const EjectOptions& options, TreeMirror& mirror) {
 int copy_and_unmount(const EjectOptions& options, std::optional<OpenPath> mount, const Staging& staging,
                      const Status& status) {
   TreeMirror mirror(staging.copies, options.suid);
+  LocalCopies local(options.directory);
   const auto may_go_on = [&]() -> Result<void> {
     if (mirror.failures() == 0 || options.force) return {};
     return fail(Errc::kNotFound, "not all files can be copied; correct that, or add --force to go on without them");
@@ -161,7 +196,9 @@ int copy_and_unmount(const EjectOptions& options, std::optional<OpenPath> mount,
   const auto secure = [&] { return may_go_on().and_then([&] { return staging.sync(); }); };
   const auto code = secure().and_then([&] {
     return options.end_mount(options.directory, [&] {
+      local.list();
       catch_up(mirror, *mount);
+      local.keep_copied(mirror, *mount);
       mount.reset();
       if (options.to != options.directory) staging.keep_closed();
       return secure();
@@ -169,6 +206,7 @@ int copy_and_unmount(const EjectOptions& options, std::optional<OpenPath> mount,
   });
   const auto done = code.and_then([&](int) { return staging.put_in_place(); });
   if (done) {
+    local.note(status, options.to);
     print_ejected(options, mirror);
     return std::max<int>(*code, mirror.failures() > 0 ? kExitAttention : kExitDone);
   }

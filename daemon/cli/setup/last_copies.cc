@@ -49,10 +49,12 @@ std::string LastCopies::failures() const {
   return out.text();
 }
 
-Result<LastCopies> count_last_copies(const std::string& socket, const CountRequest& request, std::uint64_t most) {
+Result<LastCopies> count_last_copies(const std::string& socket, const CountRequest& request, std::uint64_t most,
+                                     EjectedFiles* ejected) {
   const auto mounted = mounted_volumes(socket);
   LastCopies out{.shared = {most}, .local = {most}, .broken = {most}};
   auto report = count_copies(socket, request, [&](const CountedFile& file) {
+    if (file.kind == CountedFile::Kind::kLocal && ejected != nullptr && ejected->has(file)) return;
     const auto path = path_in_mount(file.path, mounted);
     if (file.is_at_stake) (file.kind == CountedFile::Kind::kLocal ? out.local : out.shared).add(path, file.size);
     if (file.copies == 0 && file.is_at_risk) out.broken.add(path, file.size);

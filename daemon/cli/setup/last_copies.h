@@ -6,6 +6,7 @@
 
 #include "daemon/base/copy_count.h"
 #include "daemon/base/status.h"
+#include "daemon/cli/common/ejected.h"
 
 namespace kinfs::daemon {
 
@@ -39,8 +40,9 @@ struct LastCopies {
   /// Returns a line for each place that an error has kept from the count, as FileList::text() does.
   std::string failures() const;
 };
-/// Fails as count_copies() does.
-Result<LastCopies> count_last_copies(const std::string& socket, const CountRequest& request, std::uint64_t most);
+/// The files that `ejected` has are not at stake. Fails as count_copies() does.
+Result<LastCopies> count_last_copies(const std::string& socket, const CountRequest& request, std::uint64_t most,
+                                     EjectedFiles* ejected = nullptr);
 /// Fails with kRefused unless the hosts that are to get the files at stake answer and have room. These files take at
 /// most `stored_bytes`, although holes and snapshots make them look larger. Each has up to `copies` owners, of which
 /// one with room is enough.

@@ -13,6 +13,7 @@
 #include "daemon/cli/common/session.h"
 #include "daemon/cli/setup/handing_over.h"
 #include "daemon/cli/setup/last_copies.h"
+#include "daemon/cli/setup/only_server.h"
 #include "daemon/cli/setup/stolen.h"
 #include "fs/past/calls.h"
 #include "storage/base/whole_file.h"
@@ -41,7 +42,7 @@ Result<void> check_can_leave(const LastCopies& last, const Status& status) {
     return fail(
         Errc::kRefused,
         fmt::format("this host has files in local folders, and no other host has a copy of them:{}\nkinfs: mount "
-                    "it, and remove them or move them elsewhere first; `kinfs local --list` shows the folders",
+                    "it, and copy them out with `kinfs eject`, or remove them; `kinfs local --list` shows the folders",
                     last.local.text()));
   }
   const auto stays = [](const CountedHost& host) {
@@ -56,19 +57,34 @@ Result<void> check_can_leave(const LastCopies& last, const Status& status) {
   return check_room_for(last, status.node.name, status.disk.block_bytes, status.quorum.wanted);
 }
 
+struct Departure {
+  std::vector<std::string> exceptions;  // words for what stays behind
+  bool has_counted_all = false;         // so no file of a local folder that the count has reached is at stake
+};
+
 /// The change of members brings all rows and blocks along, but cannot be taken back. So this checks that it can end,
-/// and hands the history over while the others still listen. Returns words for what stays behind.
-Result<std::vector<std::string>> prepare_departure(const std::string& socket, const Status& status,
-                                                   bool drops_history) {
-  std::vector<std::string> out;
+/// and hands the history over while the others still listen.
+Result<Departure> prepare_departure(const std::string& socket, const Status& status, bool drops_history) {
   // The daemon refuses in these cases, and says why.
   if (!status.cluster.by_invitation || !status.cluster.knows_members || status.hosts.size() <= 1 ||
       status.withheld != 0)
-    return out;
+    return Departure();
+  if (is_only_server(status, status.node.id)) {
+    return fail(
+        Errc::kRefused,
+        fmt::format("this would remove THIS host, {}, which is the only server. First let a new one join, or make a "
+                    "laptop the server with `kinfs nodes NAME --roaming no`; see REPLACE A HOST in kinfs-howto(7)",
+                    status.node.name));
+  }
+  EjectedFiles ejected(status.disk.path);
   auto last = count_last_copies(socket, {.without = {status.node.id}, .intent = CountRequest::Intent::kGiveUp},
-                                FileList::kSome);
+                                FileList::kSome, &ejected);
   if (!last) return pass(std::move(last));
   if (auto good = check_can_leave(*last, status); !good) return pass(std::move(good));
+  std::vector<std::string> out;
+  for (const auto& folder : ejected.folders())
+    out.push_back("no other host gets the files of local folders; `kinfs eject` has copied them to " +
+                  printable(folder));
   if (!last->broken.empty()) out.push_back("even with this host, " + lost_words(last->broken, last->report));
   if (const auto failures = last->failures(); !failures.empty())
     out.push_back("these places could not be counted; run `kinfs copies` on another host:" + failures);
@@ -77,7 +93,7 @@ Result<std::vector<std::string>> prepare_departure(const std::string& socket, co
       {.moves_blocks = true, .may_drop = drops_history, .way_out = "to leave all the same, add --drop-history"});
   if (!left) return pass(std::move(left));
   if (!left->empty()) out.push_back(std::move(*left));
-  return out;
+  return Departure{std::move(out), last->failures().empty()};
 }
 
 /// This file keeps the words for what stays behind, since a host that is leaving cannot find that out again.
@@ -98,15 +114,16 @@ std::string noted_exceptions(const Status& status) {
 Result<std::string> begin_departure(const std::string& socket, Session& session, const Status& status,
                                     bool drops_history) {
   const GivingUp intent(socket);
-  auto exceptions = prepare_departure(socket, status, drops_history);
-  const auto words = exceptions ? fmt::format("{}", fmt::join(*exceptions, "\nkinfs: ")) : "";
-  if (exceptions) note_exceptions(status, words);
-  auto changed = exceptions.and_then([&](const std::vector<std::string>&) {
-    return session.change_member({status.node.id, cluster::ChangeMemberRequest::Change::kLeave, false, 1, ""});
+  auto prepared = prepare_departure(socket, status, drops_history);
+  const auto words = prepared ? fmt::format("{}", fmt::join(prepared->exceptions, "\nkinfs: ")) : "";
+  if (prepared) note_exceptions(status, words);
+  auto changed = prepared.and_then([&](const Departure& departure) {
+    return session.change_member(
+        {status.node.id, cluster::ChangeMemberRequest::Change::kLeave, departure.has_counted_all, 1, ""});
   });
   if (changed) return words;
   // The request of an interrupted command may have come first.
-  if (is_leaving(session.status().value_or(status).cluster)) return exceptions ? words : noted_exceptions(status);
+  if (is_leaving(session.status().value_or(status).cluster)) return prepared ? words : noted_exceptions(status);
   ::unlink(exceptions_note(status).c_str());
   return pass(std::move(changed));
 }
@@ -151,7 +168,10 @@ int leave_itself(const std::string& socket, Session& session, const Status& stat
   if (drops_history && !status.cluster.has_left) drop_own_history(session, status, &*exceptions);
   if (!exceptions->empty()) complain(*exceptions);
   if (auto followed = follow_change(socket, true); !followed) return give_up(followed.error());
-  return tell_departure(socket, !exceptions->empty());
+  const int code = tell_departure(socket, !exceptions->empty());
+  if (!status.node.roaming) tell_of_absent_laptops(status);
+  tell_of_daily_backup(status, status.node.name);
+  return code;
 }
 
 int remove_lost(const std::string& socket, Session& session, const Status& status, const LeaveOptions& options) {
@@ -162,11 +182,18 @@ int remove_lost(const std::string& socket, Session& session, const Status& statu
   if (!changed) return give_up(changed.error());
   if (!loss.empty()) complain(loss);
   say_what_lost_allows(status, options.lost);
-  if (auto followed = follow_change(socket, false); !followed) return give_up(followed.error());
-  fmt::print(
-      "{} is no longer a member. The other hosts have replaced its copies from their own{}.\n"
-      "Unsent changes and history that only it had are not among them.\n",
-      printable(options.lost), loss.empty() ? "" : ", as far as they had any");
+  // Laptops own nothing, so no copies move until a new server joins.
+  if (is_only_server(status, options.lost)) {
+    fmt::print("{} is no longer a member.\n", printable(options.lost));
+    print_steps_to_new_server(status);
+  } else {
+    if (auto followed = follow_change(socket, false); !followed) return give_up(followed.error());
+    fmt::print(
+        "{} is no longer a member. The other hosts have replaced its copies from their own{}.\n"
+        "Unsent changes and history that only it had are not among them.\n",
+        printable(options.lost), loss.empty() ? "" : ", as far as they had any");
+  }
+  tell_of_daily_backup(status, options.lost);
   return kExitDone;
 }
 

@@ -187,21 +187,16 @@ bool NewHost::is_mounted() const {
   return std::find(all.begin(), all.end(), options_.mount) != all.end();
 }
 
-Result<void> NewHost::resume(bool is_same_job, const std::function<Result<void>()>& ask_again) {
-  const bool is_unfinished = path_exists(launcher_.unfinished_mark()) || is_importing();
+Result<void> NewHost::resume(bool is_same_job, bool may_be_done) {
   const bool has_same_options = (options_.name.empty() || options_.name == config_.name) &&
                                 (options_.data_dir.empty() || options_.data_dir == absolute_path(config_.data_dir)) &&
                                 (options_.address.empty() || find_address("").value_or("") == config_.address);
   // A host that has lost its key or its data needs a person.
   const bool is_whole = path_exists(config_.key_file) &&
-                        (is_unfinished || path_exists(founding_mark()) || path_exists(config_.data_dir + "/FORMAT"));
-  if (!is_same_job || !has_same_options || !is_whole || (!is_unfinished && daemon_answers() && is_mounted())) {
-    return fail(Errc::kExists, belongs_already());
-  }
-  // A host that was shut out, or removed while it was off, does not know that.
-  if (auto welcome = is_unfinished || is_dry_run() || !ask_again ? Result<void>() : ask_again(); !welcome) {
-    return fail(Errc::kExists, fmt::format("{}\nkinfs: {}", welcome.error().text, belongs_already()));
-  }
+                        (is_unfinished() || path_exists(founding_mark()) || path_exists(config_.data_dir + "/FORMAT"));
+  if (!is_same_job || !has_same_options || !is_whole) return fail(Errc::kExists, belongs_already());
+  is_done_ = !is_unfinished() && daemon_answers() && is_mounted();
+  if (is_done_) return may_be_done && !is_dry_run() ? Result<void>() : fail(Errc::kExists, belongs_already());
   is_resumed_ = true;
   if (auto may = may_write_in(folder_above(file_)); !may) return may;
   if (auto good = check_start(config_); !good) return good;
@@ -358,7 +353,7 @@ Result<void> NewHost::forbid_founding() const {
 
 std::string NewHost::founding_mark() const { return config_.data_dir + "/" + kFoundingFile; }
 
-Result<void> NewHost::start() const {
+Result<void> NewHost::start(const std::function<Result<void>()>& meet) const {
   // For the usual directory, that removes what an earlier host of this machine has left.
   if (!options_.data_dir.empty() || config_.data_dir == system_data_dir()) {
     if (auto allowed = launcher_.use_data_dir(config_.data_dir); !allowed) return allowed;
@@ -370,6 +365,10 @@ Result<void> NewHost::start() const {
   // The others would begin at once to send the large files that the import has too, or that are to be evicted.
   const bool seeds = options_.importer != nullptr && !config_.members.empty() && (is_importing() || !is_mounted());
   if (seeds || options_.evicts) defer_blocks("yes");
+  if (auto met = meet ? meet() : Result<void>(); !met) {
+    if (met.error().code != Errc::kRefused) return met;
+    return fail(Errc::kExists, fmt::format("{}\nkinfs: {}", met.error().text, belongs_already()));
+  }
   auto is_member = Launcher::wait_for_members(config_);
   if (!is_member) return pass(std::move(is_member));
   if (is_resumed_ && !*is_member) return fail(Errc::kExists, belongs_already());

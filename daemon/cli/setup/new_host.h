@@ -45,8 +45,11 @@ class NewHost {
   bool is_configured() const { return config_.by_invitation; }
   /// Checks that the earlier run was for the same job (`is_same_job`, and the options), that it has left something
   /// undone, and that this can be done now. Fails with kExists if the host simply belongs to a cluster.
-  /// `ask_again` is called if an earlier setup was complete, and fails if the cluster refuses this host now.
-  Result<void> resume(bool is_same_job, const std::function<Result<void>()>& ask_again = {});
+  /// With `may_be_done`, it succeeds if nothing is left too; is_done() tells that.
+  Result<void> resume(bool is_same_job, bool may_be_done = false);
+  bool is_done() const { return is_done_; }
+  /// Whether an earlier run has stopped halfway.
+  bool is_unfinished() const { return path_exists(launcher_.unfinished_mark()) || is_importing(); }
 
   /// Decides on everything in the configuration but the other hosts, and checks that kinfsd and the mount can start
   /// with it. Changes nothing.
@@ -66,8 +69,9 @@ class NewHost {
   /// Writes the planned configuration. `others` are the hosts that kinfsd asks for the members while its data directory
   /// is empty.
   Result<void> write_config(const std::vector<Member>& others);
-  /// Starts kinfsd unless it runs, and waits until it serves and knows the members.
-  Result<void> start() const;
+  /// Starts kinfsd unless it runs, and waits until it serves and knows the members. Calls `meet` in between; if that
+  /// fails with kRefused, this fails with kExists.
+  Result<void> start(const std::function<Result<void>()>& meet = {}) const;
   /// Mounts volume home, if the options say where and it is not mounted there. That ends the job. Returns an exit code.
   int finish();
 
@@ -76,6 +80,7 @@ class NewHost {
   int finish_dry_run();
 
   const Config& config() const { return config_; }
+  const std::string& config_file() const { return file_; }
 
  private:
   NewHost(SetUpOptions options, const std::string& file) : file_(file), launcher_(file), options_(std::move(options)) {}
@@ -102,7 +107,7 @@ class NewHost {
   Launcher launcher_;
   std::map<std::string, std::string> places_;  // keys of [node] that are to be written
   bool has_file_ = false;
-  bool is_resumed_ = false;
+  bool is_resumed_ = false, is_done_ = false;
   std::string text_;  // of the file, before any change
   Config config_;
   SetUpOptions options_;

@@ -9,6 +9,7 @@
 #include "daemon/cli/common/waiting.h"
 #include "daemon/cli/setup/handing_over.h"
 #include "daemon/cli/setup/last_copies.h"
+#include "daemon/cli/setup/only_server.h"
 
 namespace kinfs::daemon {
 namespace {
@@ -144,8 +145,7 @@ void name_lost_with_disk(const Config& config) {
 Result<void> take_history_back(const Config& config) {
   constexpr std::int64_t kMeetMs = 3000;
   const auto is_only_near = [](const Status& status) {
-    return status.hosts.size() > 1 &&
-           std::ranges::all_of(status.hosts, [](const Status::Host& host) { return host.is_self != host.roaming; });
+    return status.hosts.size() > 1 && is_only_server(status, status.node.id);
   };
   Result<Status> status;
   wait_until(kMeetMs, [&] {
@@ -156,14 +156,14 @@ Result<void> take_history_back(const Config& config) {
   if (!is_only_near(*status)) return {};
   const auto unfinished = [](const std::string& why) {
     return fail(Errc::kUnavailable,
-                fmt::format("kinfsd runs on the new disk, but does not have the history back ({}). Run this command "
+                fmt::format("kinfsd runs, but does not have the history back ({}). Run this command "
                             "again when that is corrected",
                             printable(why)));
   };
   if (others_up(*status).empty()) return unfinished("no other host answers");
   Result<void> out;
   for (const auto& host : status->hosts) {
-    if (host.is_self) continue;
+    if (!host.roaming) continue;
     if (!host.is_up()) {
       complain(printable(host.name) + " does not answer, so old versions that only its history has stay there alone");
     } else if (const auto taken = take_history_of(config.socket, host); !taken) {

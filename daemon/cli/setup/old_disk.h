@@ -27,8 +27,8 @@ Result<bool> release_old_disk(const Config& config, bool force);
 void start_on_old_disk(const Launcher& launcher, const Config& config);
 /// Names the files that have gone with a disk that could not be counted. The daemon must run on the new one.
 void name_lost_with_disk(const Config& config);
-/// Lets the only near host, on its new disk, adopt the histories of the roaming hosts: these evict old versions, and
-/// nobody keeps their blocks while they are away. Fails if none answers, or if one stops.
+/// Lets the only near host, if it or its disk is new, adopt the histories of the roaming hosts: these evict old
+/// versions, and nobody keeps their blocks while they are away. Fails if none answers, or if one stops.
 Result<void> take_history_back(const Config& config);
 
 }  // namespace kinfs::daemon

@@ -14,6 +14,7 @@
 #include "daemon/cli/common/mounts.h"
 #include "daemon/cli/common/volume_lookup.h"
 #include "daemon/cli/setup/admission.h"
+#include "daemon/cli/setup/handing_over.h"
 #include "daemon/cli/setup/host_config.h"
 #include "daemon/cli/setup/last_copies.h"
 #include "daemon/cli/setup/launcher.h"
@@ -54,6 +55,26 @@ void keep_limits(const Config& old) {
   if (words.empty()) return;
   const auto kept = Session::open(old.socket).and_then([&](Session&& open) { return open.admin("line", words); });
   if (!kept) complain("run `kinfs limit` again: " + kept.error().text);
+}
+
+/// Returns the hosts that the daemon asks for the members on its new disk. With --dial, a daemon that runs has the port
+/// at which this command would wait for the other host, but it knows the members itself.
+Result<std::vector<Member>> hosts_to_ask(cluster::Invitation& invitation, const Member& self, const Config& old) {
+  if (invitation.dials.empty() || !daemon_listens(old))
+    return ask_to_admit(invitation, {.member = self, .only_asks = true}, old.listen);
+  const auto status = status_at(old.socket).value_or(Status());
+  std::vector<Member> out;
+  bool reaches_inviter = false;
+  for (const auto& host : status.hosts) {
+    const auto key = from_hex(host.public_key).value_or("");
+    reaches_inviter |= key == invitation.public_key && host.is_up();
+    if (!host.is_self) out.push_back({id_of_host(host), host.name, host.address, key});
+  }
+  if (reaches_inviter && status.cluster.is_member) return out;
+  return fail(Errc::kUnavailable,
+              fmt::format("kinfsd does not reach {0} as a member. Run `kinfs sync` on {0}, and then this again. If "
+                          "kinfsd hangs, stop it, and use a new code",
+                          printable(invitation.host)));
 }
 
 class DiskChange {
@@ -150,7 +171,7 @@ Result<void> DiskChange::release(cluster::Invitation& invitation, const Member& 
   auto is_counted = seal ? release_old_disk(old_, force) : Result<bool>(false);
   if (!is_counted) return pass(std::move(is_counted));
   is_counted_ = *is_counted;
-  auto others = ask_to_admit(invitation, {.member = self, .only_asks = true}, old_.listen);
+  auto others = hosts_to_ask(invitation, self, old_);
   if (!others) return pass(std::move(others));
   text_ = with_members(text_, *others);
   if (auto config = parse_config(text_, launcher_.file(), old_.name); !config) return pass(std::move(config));

@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 #include <unistd.h>
 
+#include <algorithm>
 #include <optional>
 #include <random>
 
@@ -12,9 +13,13 @@
 #include "daemon/cli/common/process.h"
 #include "daemon/cli/common/session.h"
 #include "daemon/cli/setup/admission.h"
+#include "daemon/cli/setup/new_code.h"
 #include "daemon/cli/setup/new_host.h"
 #include "daemon/cli/setup/nodes.h"
+#include "daemon/cli/setup/old_disk.h"
+#include "daemon/cli/setup/only_server.h"
 #include "daemon/join/invitations.h"
+#include "daemon/join/key_file.h"
 #include "fs/past/times.h"
 
 namespace kinfs::daemon {
@@ -50,14 +55,18 @@ Result<void> be_admitted(NewHost& host, cluster::Invitation& invitation, bool ro
   return others ? host.write_config(*others) : pass(std::move(others));
 }
 
-/// Fails if the host that invites refuses this configured host. That host need not be in reach.
-Result<void> ask_again(NewHost& host, cluster::Invitation invitation) {
-  auto keys = host.keys();
-  if (!keys) return pass(std::move(keys));
-  const auto member = member_of(*keys, host.config().name, host.config().address);
-  auto admitted = ask_to_admit(invitation, {.member = member, .only_asks = true}, host.config().listen);
-  if (!admitted && admitted.error().code == Errc::kRefused) return pass(std::move(admitted));
-  return {};
+/// Whether another host of this host's cluster has printed the code.
+bool is_from_fellow_member(const Config& config, const cluster::Invitation& invitation) {
+  const auto keys = read_key_file(config.key_file);
+  return config.cluster_id == invitation.cluster_id && (!keys || keys->public_key != invitation.public_key);
+}
+
+/// For a member whose daemon or mount was not running. The host of an earlier code need not be in reach.
+Result<void> meet_again(const NewHost& host, const cluster::Invitation& invitation) {
+  const bool is_listed = lists_inviter(host.config(), invitation);
+  if (is_listed && host.is_unfinished()) return {};
+  auto taken = take_new_code(host.config(), host.config_file(), invitation);
+  return !taken && is_listed && taken.error().code == Errc::kUnavailable ? Result<void>() : taken;
 }
 
 /// The steps of `kinfs init` up to the configuration.
@@ -106,19 +115,36 @@ int stop_half_done(const Error& error) {
   return error.code == Errc::kExists ? give_up(error) : stop_half_done(give_up(error));
 }
 
-/// Returns the names of members that the daemon does not see after some time.
-std::vector<std::string> unseen(const std::string& socket) {
+/// Returns the names of the near hosts that the daemon does not see after some time. Laptops are often closed, and a
+/// host that was removed as lost is not in the configuration.
+std::vector<std::string> unseen(const Config& config) {
   std::vector<std::string> names;
   wait_until(kSeenMs, [&] {
-    const auto status = status_at(socket);
+    const auto status = status_at(config.socket);
     if (!status) return false;
     names.clear();
     for (const auto& h : status->hosts) {
-      if (!h.is_up()) names.push_back(h.name);
+      const auto key = from_hex(h.public_key).value_or("");
+      if (!h.is_up() && !h.roaming && std::ranges::count(config.members, key, &MemberConfig::public_key) != 0)
+        names.push_back(h.name);
     }
     return names.empty();
   });
   return names;
+}
+
+bool is_new_server(const Config& config) {
+  const auto status = status_at(config.socket).value_or(Status());
+  return is_only_server(status, status.node.id);
+}
+
+/// Laptops evict old versions, so the only server takes their histories. Returns whether it has done so.
+bool take_over_as_server(const Config& config) {
+  const auto taken = take_history_back(config);
+  if (!taken) complain(taken.error().text);
+  const auto status = status_at(config.socket).value_or(Status());
+  tell_of_absent_laptops(status);
+  return taken.has_value();
 }
 
 bool roams(const Config& config) { return status_at(config.socket).value_or(Status()).node.roaming; }
@@ -131,13 +157,37 @@ void say_how_it_works(bool is_to_roam, const Config& config, const cluster::Invi
   if (is_to_roam)
     fmt::print(
         "you can work while the files are copied to this host; `kinfs sync` shows its progress, and waits for it\n");
-  const auto line_ms =
-      is_to_roam || !invitation.dials.empty() ? std::nullopt : cluster::round_trip_ms(invitation.address);
+  const auto line_ms = is_to_roam || !invitation.dials.empty() || is_new_server(config)
+                           ? std::nullopt
+                           : cluster::round_trip_ms(invitation.address);
   if (!line_ms || *line_ms < kSlowLineMs) return;
   fmt::print(
       "the line to {0} is slow, {1:.0f} ms there and back, and programs here wait for it. To work on a local copy at "
       "full speed, run `kinfs nodes {2} --roaming yes`\n",
       invitation.host, *line_ms, config.name);
+}
+
+/// The whole of `kinfs join` on a member that runs, and has its mount.
+int join_as_member(const NewHost& host, const JoinOptions& options, const cluster::Invitation& invitation) {
+  const auto& config = host.config();
+  if (auto taken = take_new_code(config, host.config_file(), invitation); !taken) {
+    if (taken.error().code == Errc::kRefused) {
+      taken.error().text +=
+          "\nkinfs: this host keeps its files. If it is no member any more, or the cluster has never heard of it, see "
+          "LEAVE KINFS in kinfs-howto(7), and join anew";
+    }
+    return give_up(taken.error());
+  }
+  fmt::print(
+      "{} is a member of cluster {} already, and reaches {} now. It keeps its files; `kinfs sync` waits until "
+      "all changes are exchanged\n",
+      config.name, config.cluster_id, printable(invitation.host));
+  const bool has_history = !is_new_server(config) || take_over_as_server(config);
+  const auto& wanted = options.host;
+  if (wanted.importer == nullptr && !wanted.evicts && wanted.id_options.empty() && (!options.roaming || roams(config)))
+    return has_history ? kExitDone : kExitAttention;
+  complain("this host was set up already, so the other options have changed nothing");
+  return kExitAttention;
 }
 
 }  // namespace
@@ -198,18 +248,21 @@ int join(const JoinOptions& options) {
   const auto& config = host->config();
   // A near host would be given its share at once, so it roams until it has that from its own files.
   const bool becomes_near = wanted.importer != nullptr && !options.roaming;
-  const auto ready = host->is_configured()
-                         ? host->resume(!config.members.empty() && config.cluster_id == invitation->cluster_id,
-                                        [&] { return ask_again(*host, *invitation); })
-                         : be_admitted(*host, *invitation, options.roaming || becomes_near);
+  const bool is_member = host->is_configured();
+  if (is_member && config.cluster_id != invitation->cluster_id)
+    complain(fmt::format("this code is for another cluster, {}", printable(invitation->cluster_id)));
+  const auto ready = is_member ? host->resume(is_from_fellow_member(config, *invitation), /*may_be_done=*/true)
+                               : be_admitted(*host, *invitation, options.roaming || becomes_near);
   if (!ready) return give_up(ready.error());
+  if (host->is_done()) return join_as_member(*host, options, *invitation);
   if (host->is_dry_run()) return host->finish_dry_run();
-  if (auto started = host->start(); !started) return stop_half_done(started.error());
+  const auto meet = [&] { return is_member ? meet_again(*host, *invitation) : Result<void>(); };
+  if (auto started = host->start(meet); !started) return stop_half_done(started.error());
   fmt::print("{} has joined cluster {} as one of {} hosts; they reach it at {}\n", config.name, config.cluster_id,
              config.members.size() + 1, config.address);
   if (wanted.importer == nullptr || !options.roaming) say_how_it_works(options.roaming, config, *invitation);
   if (const auto words = size_limit_words(config.members.size() + 1); !words.empty()) fmt::print("{}\n", words);
-  const auto names = unseen(config.socket);
+  const auto names = unseen(config);
   if (!names.empty()) {
     complain(
         fmt::format("{} cannot be reached now. If it is switched on, check that a firewall does not block the port on "
@@ -222,7 +275,8 @@ int join(const JoinOptions& options) {
     if (const auto code = nodes({.socket = config.socket, .host = config.name, .roaming = false}); code != kExitDone)
       return code;
   }
-  return names.empty() ? kExitDone : kExitAttention;
+  const bool has_history = !is_new_server(config) || take_over_as_server(config);
+  return names.empty() && has_history ? kExitDone : kExitAttention;
 }
 
 }  // namespace kinfs::daemon

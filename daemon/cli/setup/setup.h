@@ -29,7 +29,7 @@ struct JoinOptions {
   std::string word = "-";  // the code as it was pasted; "-": it comes from standard input
   bool roaming = false;  // the host is to roam
 };
-/// Makes this host a member of the cluster that the invitation code names.
+/// Makes this host a member of the cluster that the invitation code names. For a member, see new_code.h.
 int join(const JoinOptions& options);
 
 }  // namespace kinfs::daemon

@@ -9,6 +9,7 @@
 #include "daemon/cli/common/process.h"
 #include "daemon/cli/common/thefts.h"
 #include "daemon/cli/setup/last_copies.h"
+#include "daemon/cli/setup/only_server.h"
 
 namespace kinfs::daemon {
 namespace {
@@ -66,6 +67,7 @@ int shut_out(const std::string& socket, const std::string& host) {
   if (!session) return give_up(session.error());
   auto status = session->status();
   if (!status) return give_up(status.error());
+  const auto before = *status;
   const auto banned = session->change_member({host, cluster::ChangeMemberRequest::Change::kBan, false, 1, ""});
   if (!banned) return give_up(banned.error());
   std::optional<Status::Stolen> stolen;
@@ -78,6 +80,8 @@ int shut_out(const std::string& socket, const std::string& host) {
   if (!stolen) return give_up({Errc::kInternal, "kinfsd does not list that host as stolen; run this again"});
   const int code = report_theft(*status, *stolen);
   if (const auto loss = loss_words(socket, stolen->name, /*is_gone=*/true); !loss.empty()) complain(loss);
+  if (before.cluster.by_invitation && is_only_server(before, host)) print_steps_to_new_server(before);
+  tell_of_daily_backup(before, host);
   return code;
 }
 

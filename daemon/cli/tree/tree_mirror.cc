@@ -53,6 +53,11 @@ bool TreeMirror::update(const OpenPath& tree) {
   return current_ != earlier_;
 }
 
+bool TreeMirror::has_copied(const OpenPath& tree, const std::string& below) const {
+  const auto st = tree.status(below);
+  return st && current_.contains(version_hash(tree.path_of(below), *st));
+}
+
 Result<void> TreeMirror::fill(const OpenPath& from, const OpenPath& to, bool sets_times) {
   auto st = from.status();
   if (!st) return pass(std::move(st));

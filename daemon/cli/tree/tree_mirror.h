@@ -20,6 +20,8 @@ class TreeMirror : public TreeCopy {
 
   /// Makes one pass, and returns whether the tree has changed since the last one. Reads only the files that have.
   bool update(const OpenPath& tree);
+  /// Whether the last pass has copied the file at the path `below` in `tree`, as it is now.
+  bool has_copied(const OpenPath& tree, const std::string& below) const;
   /// The files of the last pass.
   const FileCount& count() const { return count_; }
 

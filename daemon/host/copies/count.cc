@@ -42,6 +42,7 @@ CopyCount::CopyCount(const NameWalk::Parts& parts, CountRequest request, std::ve
       witnesses_(std::move(witnesses)),
       walk_(parts, request_.path, report_,
             [this](CountedFile file, const RowKey& row, const Version& version, Census::Rows rows) {
+              if (request_.only_local && file.kind != CountedFile::Kind::kLocal) return;
               auto& lot = file.kind == CountedFile::Kind::kLocal ? local_ : shared_;
               lot.census->add(row, version, rows);
               lot.files.push_back(std::move(file));

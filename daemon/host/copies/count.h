@@ -18,6 +18,7 @@ class CopyCount {
   /// path. Call nothing else until it has ended.
   Task<Result<CountReport>> step();
   bool is_done() const { return walk_.is_done() && !has_files(); }
+  const std::set<fs::DirectoryId>& local_tops() const { return walk_.local_tops(); }
 
  private:
   /// The files of one store that are being counted.

@@ -114,8 +114,10 @@ void NameWalk::take_row(const Folder& folder, const RowKey& key, const Row& row,
   const auto kind = !folder.snapshot.empty() ? kSnapshot : fs::is_local(folder.id) ? kLocal : kFile;
   const auto take = [&](const std::string& name, const fs::Entry& entry, const Version& version) {
     auto path = folder.path + "/" + name;
-    if (!enter(folder, name, entry) && is_wanted(path))
-      visit_({with_own_host(std::move(path), entry), entry.size, kind}, key, version, origin);
+    if (enter(folder, name, entry) || !is_wanted(path)) return;
+    CountedFile file{with_own_host(std::move(path), entry), entry.size, kind};
+    if (kind == kLocal) file.contents = bytes_view(fs::content_digest(entry));
+    visit_(std::move(file), key, version, origin);
   };
   if (kind == kSnapshot) {
     const auto found = fs::record_in_snapshot(key.sort_key, row);
@@ -158,6 +160,7 @@ Task<Unit> NameWalk::read_folder(Folder folder) {
     page = co_await reading;
   } else {
     if (fs::is_local_top(folder.id) && folder.from.empty() && is_wanted(folder.path)) {
+      local_tops_.insert(folder.id);
       auto reading = read_holders(folder);
       (void)co_await reading;
     }

@@ -33,6 +33,8 @@ class NameWalk {
   bool is_done() const { return has_begun_ && left_.empty() && key_partition_ == kPartitions; }
   /// Whether `path` exists, or may lie in a place that was left out.
   bool has_found() const { return has_found_; }
+  /// The top directories of the local folders that it has entered.
+  const std::set<fs::DirectoryId>& local_tops() const { return local_tops_; }
 
  private:
   struct Folder {
@@ -67,6 +69,7 @@ class NameWalk {
   const Visit visit_;
   std::vector<Folder> left_;
   std::map<Bytes, std::set<fs::DirectoryId>> seen_;  // by snapshot
+  std::set<fs::DirectoryId> local_tops_;
   std::uint16_t key_partition_ = 0;
   Bytes after_key_;
   bool has_begun_ = false, has_found_ = false, is_degraded_ = false;

@@ -203,6 +203,7 @@ void CopyService::count(const CountRequest& request, const ForUser& for_user, co
       report->id = ++last_job_;
       jobs_[report->id] = job;
     }
+    if (report && job.gives_up && job.count->is_done()) counted_local_tops_ = job.count->local_tops();
     respond(report);
   });
 }

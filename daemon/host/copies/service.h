@@ -38,6 +38,8 @@ class CopyService : public Service {
   /// See CountRequest::Intent::kGiveUp, and CountedHost::is_leaving.
   void give_up();
   bool is_leaving() const;
+  /// The local folders whose files the last whole count with that intent has named, by their top directories.
+  const std::set<fs::DirectoryId>& counted_local_tops() const { return counted_local_tops_; }
   /// For the checkpoint.
   WatchState state() const { return watch_.state(); }
 
@@ -87,6 +89,7 @@ class CopyService : public Service {
   std::int64_t look_ms_ = 0;
   std::int64_t receiving_ms_ = 0;  // when blocks were last known to be on their way here
   std::optional<std::int64_t> gives_up_until_ms_;
+  std::set<fs::DirectoryId> counted_local_tops_;
   bool was_idle_ = false;  // the watch, in the last tick
 };
 

@@ -72,13 +72,14 @@ bool LocalHolders::idle() const {
   return next_partition_ == kPartitions && std::none_of(due_ms_.begin(), due_ms_.end(), is_soon);
 }
 
-bool LocalHolders::holds_any() {
+bool LocalHolders::holds_any(const std::set<fs::DirectoryId>& apart_from) {
   // A store that cannot be read may hold the only copies.
   if (!host_.store()) return true;
   if (std::exchange(has_missed_, false)) after_.clear(), look_through();
   while (next_partition_ < kPartitions) look_through_page();
-  return has_missed_ || std::any_of(known_tops_.begin(), known_tops_.end(),
-                                    [this](const auto& top) { return has_contents(top).value_or(true); });
+  return has_missed_ || std::any_of(known_tops_.begin(), known_tops_.end(), [&](const auto& top) {
+           return !apart_from.contains(top) && has_contents(top).value_or(true);
+         });
 }
 
 void LocalHolders::look_through_page() {

@@ -48,8 +48,9 @@ class LocalHolders : public Service {
   void look_through() { next_partition_ = 0; }
   void tick() override;
   bool idle() const override;
-  /// Whether this host has something in any local folder. Ends a look_through() first, which may take seconds.
-  bool holds_any();
+  /// Whether this host has something in any local folder whose top is not among `apart_from`. Ends a look_through()
+  /// first, which may take seconds.
+  bool holds_any(const std::set<fs::DirectoryId>& apart_from);
 
  private:
   void look_through_page();
