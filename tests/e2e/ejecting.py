@@ -58,6 +58,17 @@ class Ejecting(howto.Reader):
         self.assertLess(os.stat(self.on(desktop, "holes")).st_blocks * 512, 1 << 20)
         self.assertEqual(described(server.path(SHARED), False), there)
 
+    def test_leave_stops_only_for_local_files_that_are_not_copied(self):
+        self.join_the_server("--roaming")
+        self.shell(f"cd {SHARED}; kinfs local own; mkdir own/empty; echo old | tee own/same own/changed; cd /; "
+                   f"kinfs sync; kinfs eject {SHARED}; mkdir /srv/again; kinfs mount home /srv/again; "
+                   "echo new | tee /srv/again/own/changed /srv/again/own/added; kinfs umount /srv/again")
+        self.assertNotIn("/own/same", self.shell("kinfs leave", REFUSED, "/own/changed", "/own/added", "kinfs eject"))
+        self.shell("kinfs mount home /srv/again; kinfs eject /srv/again; mv /srv/again /srv/away")
+        self.shell("kinfs leave", REFUSED, "/own/same")
+        self.shell("mv /srv/away /srv/again; kinfs leave", DONE, "has copied them to /srv/again", "has left")
+        self.assertEqual(self.shell("cd /srv/again/own; cat added changed same"), "new\nnew\nold\n")
+
     def test_it_checks_first(self):
         self.init(self.desktop, "--mount", SHARED)
         write(self.on(self.desktop, "large"), LARGE)

@@ -40,6 +40,10 @@ class Namespace:
         with open(children, encoding="ascii") as file:
             self.pid = int(file.read().split()[0])
 
+    def in_network(self, *command):
+        """Runs a command in the network namespace alone, so process numbers are those that this test sees."""
+        subprocess.run(["nsenter", "-t", str(self.pid), "-n", "--", *command], check=True, capture_output=True)
+
     def end(self):
         self.process.kill()
         self.process.wait()
@@ -189,7 +193,7 @@ class Hosts:
     def __init__(self, count, disk_mib=0, kind=Host):
         self.kind = kind
         self.directory = tempfile.mkdtemp(prefix="kinfs-hosts-", dir="/var/tmp")
-        self.all = []
+        self.all, self.routers = [], []
         self.switch = None
         try:
             self.switch = Namespace(["--net"], "ip link add lan type bridge && ip link set lan up")
@@ -216,8 +220,23 @@ class Hosts:
         host.end()
         shutil.rmtree(host.directory, ignore_errors=True)
 
+    def put_behind_nat(self, host):
+        """Moves the host into a LAN of its own. A router takes its place and address, and lets no connection in."""
+        router = Namespace(["--net", "--mount", "--pid", "--mount-proc"],
+                           "set -e; echo 1 >/proc/sys/net/ipv4/ip_forward")
+        self.routers.append(router)
+        lan = f"10.{host.number}.0"
+        host.in_network("ip", "link", "set", "eth0", "netns", str(router.pid))
+        router.in_network("sh", "-ec", f"""ip address add {host.address}/24 dev eth0; ip link set eth0 up
+            ip link add inner type veth peer name eth0 netns {host.pid}
+            ip address add {lan}.1/24 dev inner; ip link set inner up""")
+        router.in_network("nft", "add table ip nat; add chain ip nat out { type nat hook postrouting priority 100; }; "
+                                 "add rule ip nat out oifname eth0 masquerade")
+        host.must("sh", "-ec", f"ip address add {lan}.2/24 dev eth0; ip link set eth0 up; "
+                               f"ip route add default via {lan}.1")
+
     def at_switch(self, *command):
-        subprocess.run(["nsenter", "-t", str(self.switch.pid), "-n", "--", *command], check=True, capture_output=True)
+        self.switch.in_network(*command)
 
     def cut(self, host):
         """Silently drops all traffic to and from this host."""
@@ -258,6 +277,6 @@ class Hosts:
         return "\n".join(parts)
 
     def end(self):
-        for namespace in self.all + ([self.switch] if self.switch else []):
+        for namespace in self.all + self.routers + ([self.switch] if self.switch else []):
             namespace.end()
         shutil.rmtree(self.directory, ignore_errors=True)

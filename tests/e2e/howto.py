@@ -17,8 +17,8 @@ from lab import read, wait_until, write
 from sample_tree import LARGE, described, plant
 
 PAGE = read(os.path.join(os.path.dirname(os.path.abspath(__file__)), "../../man/kinfs-howto.7")).decode()
-SECTIONS = {part.split("\n")[0]: commands for part in PAGE.split("\n.Sh ")
-            if (commands := re.findall(r"^(server|desktop|laptop)([#$]) (.*)", part, re.MULTILINE))}
+SECTIONS = {part.split("\n")[0]: commands for part in re.split(r"\n\.S[hs] ", PAGE)
+            if (commands := re.findall(r"^(server|desktop|laptop|new)([#$]) (.*)", part, re.MULTILINE))}
 HOME = "/srv/home"
 # Gives the host an ordinary user, programs within that user's reach, and a /dev/fuse with Debian's usual mode.
 FOR_A_USER = f"""set -e
@@ -69,7 +69,7 @@ class Reader(joining.Joining):
             done = host.run(*as_root) if prompt == "#" else self.as_user(host, line)
             said.append(self.says(done, DONE))
             print(said[-1], end="", flush=True)
-            if line == "kinfs invite":
+            if line.startswith("kinfs invite"):
                 self.code = done.stdout.decode().strip()
         return "".join(said)
 
@@ -99,10 +99,12 @@ class Howto(Reader):
                      lambda: self.follow("UPGRADE"), self.files_are_removed, self.night_falls, self.a_host_starts_over):
             self.all_is_well()
             step()
-        # finding.py, instances.py, moving_in.py, last_copies.py and ejecting.py type the last five.
+        # finding.py, instances.py, moving_in.py, last_copies.py, ejecting.py and one_server.py type the others.
         self.assertEqual(set(SECTIONS) - self.followed,
                          {"WITHOUT ROOT", "HOSTS BEHIND NAT", "SHARE ONE FOLDER WITH OTHER PEOPLE",
-                          "MOVE FROM SYNCTHING", "A DISK THAT IS TOO SMALL", "LEAVE KINFS"})
+                          "MOVE FROM SYNCTHING", "A DISK THAT IS TOO SMALL", "LEAVE KINFS",
+                          "The only server still works", "The only server is dead",
+                          "A laptop that has not met the new server"})
 
     def the_first_disk_fails(self):
         server = self.server

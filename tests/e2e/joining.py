@@ -95,7 +95,9 @@ class FromNothing(Joining):
     def what_is_refused(self, used):
         one, two, three = self.hosts.all
         self.says(two.run("kinfs", "init"), REFUSED, "belongs to cluster")
-        self.assertNotIn("copy the files", self.says(two.run("kinfs", "join", used), REFUSED, "belongs to cluster"))
+        self.says(two.run("kinfs", "join", used), DONE, "is a member of cluster")
+        self.assertNotIn("copy the files", self.says(two.run("kinfs", "join", used, "--name", "other"), REFUSED,
+                                                     "belongs to cluster"))
         self.says(one.run("kinfs", "join", used), REFUSED, "`kinfs init` made that cluster here", "copy the files")
         config = ["--config", "/srv/other/kinfs.toml", "--name", "other"]
         os.makedirs(three.path("/srv/other"))

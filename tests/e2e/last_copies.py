@@ -193,8 +193,12 @@ class OneServer(howto.Reader):
         said = self.says(self.laptop.run("kinfs", "leave", "--stolen", "server"), DONE)
         self.has_all_but_the_named(self.laptop, said)
 
-    def test_the_server_leaves_the_laptop_alone(self):
+    def test_the_laptop_becomes_the_server(self):
         self.begin()
+        self.server.must("kinfs", "umount", SHARED)
+        self.says(self.server.run("kinfs", "leave"), REFUSED, "only server", "--roaming no")
+        self.server.start()
+        self.laptop.must("kinfs", "nodes", "laptop", "--roaming", "no")
         self.desktop = self.server
         self.follow("START OVER")
         self.has_everything(self.laptop)
@@ -219,6 +223,7 @@ class OneServer(howto.Reader):
     def test_a_history_that_nobody_takes_is_named(self):
         self.begin()
         self.laptop.must("kinfs", "history", "--days", "0")
+        self.laptop.must("kinfs", "nodes", "laptop", "--roaming", "no")
         self.server.must("kinfs", "umount", SHARED)
         self.says(self.server.run("kinfs", "leave"), REFUSED, *LETTERS, "--drop-history")
         self.assertNotIn("about to give up", self.laptop.run("kinfs", "copies").stdout.decode())

@@ -100,9 +100,10 @@ class SettingUp(joining.Joining):
     def test_a_repeat_does_what_is_left(self):
         write(self.on(self.one, "file"), "shared")
         self.join(self.two, self.code)
-        for host, command in ((self.two, ["kinfs", "join", self.code]), (self.one, ["kinfs", "init"])):
+        for host, command, outcome in ((self.two, ["kinfs", "join", self.code], (DONE, "is a member of cluster")),
+                                       (self.one, ["kinfs", "init"], (REFUSED, "belongs to cluster"))):
             host.run("kinfs", "umount", SHARED)
-            self.says(host.run(*command), REFUSED, "belongs to cluster")  # nothing is left
+            self.says(host.run(*command), *outcome)  # nothing is left
             self.says(host.run(*command, "--mount", SHARED), DONE, "mounted at")
             host.must("kinfs", "umount", SHARED)
             host.kill("kinfsd")
@@ -123,6 +124,11 @@ class SettingUp(joining.Joining):
         self.two.kill("kinfsd")
         self.one.must("kinfs", "leave", "--stolen", self.two.name)
         self.says(self.two.run("kinfs", "join", self.invite(self.one), "--mount", SHARED), REFUSED, "stolen")
+
+    def test_a_member_takes_no_code_of_another_cluster(self):
+        self.init(self.two)
+        self.says(self.two.run("kinfs", "join", self.code), REFUSED, "another cluster", "--instance")
+        self.assertEqual([len(host.status()["hosts"]) for host in self.hosts.all], [1, 1])
 
     def test_a_pasted_code_can_be_withdrawn(self):
         self.one.must("kinfs", "invite", "--withdraw", f"{self.code[:40]}\n{self.code[40:]}.")
