@@ -57,18 +57,18 @@ Result<void> check_can_leave(const LastCopies& last, const Status& status) {
   return check_room_for(last, status.node.name, status.disk.block_bytes, status.quorum.wanted);
 }
 
-struct Departure {
+struct LeavePlan {
   std::vector<std::string> exceptions;  // words for what stays behind
   bool has_counted_all = false;         // so no file of a local folder that the count has reached is at stake
 };
 
 /// The change of members brings all rows and blocks along, but cannot be taken back. So this checks that it can end,
 /// and hands the history over while the others still listen.
-Result<Departure> prepare_departure(const std::string& socket, const Status& status, bool drops_history) {
+Result<LeavePlan> prepare_departure(const std::string& socket, const Status& status, bool drops_history) {
   // The daemon refuses in these cases, and says why.
   if (!status.cluster.by_invitation || !status.cluster.knows_members || status.hosts.size() <= 1 ||
       status.withheld != 0)
-    return Departure();
+    return LeavePlan();
   if (is_only_server(status, status.node.id)) {
     return fail(
         Errc::kRefused,
@@ -93,7 +93,7 @@ Result<Departure> prepare_departure(const std::string& socket, const Status& sta
       {.moves_blocks = true, .may_drop = drops_history, .way_out = "to leave all the same, add --drop-history"});
   if (!left) return pass(std::move(left));
   if (!left->empty()) out.push_back(std::move(*left));
-  return Departure{std::move(out), last->failures().empty()};
+  return LeavePlan{std::move(out), last->failures().empty()};
 }
 
 /// This file keeps the words for what stays behind, since a host that is leaving cannot find that out again.
@@ -117,7 +117,7 @@ Result<std::string> begin_departure(const std::string& socket, Session& session,
   auto prepared = prepare_departure(socket, status, drops_history);
   const auto words = prepared ? fmt::format("{}", fmt::join(prepared->exceptions, "\nkinfs: ")) : "";
   if (prepared) note_exceptions(status, words);
-  auto changed = prepared.and_then([&](const Departure& departure) {
+  auto changed = prepared.and_then([&](const LeavePlan& departure) {
     return session.change_member(
         {status.node.id, cluster::ChangeMemberRequest::Change::kLeave, departure.has_counted_all, 1, ""});
   });
