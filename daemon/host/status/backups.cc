@@ -62,6 +62,15 @@ Problem unheard_problem(const Status::Backup& backup) {
                       backup.host)};
 }
 
+Problem ended_backup_problem(const Status::Backup& backup) {
+  return {Problem::Kind::kBackupOverdue, backup.host,
+          fmt::format("the daily backup of {} has ended, since the machine that made it is no longer a member",
+                      backup.host),
+          fmt::format("run `kinfs backup --daily REPOSITORY` on the host that is to make it now; see REPLACE A HOST in "
+                      "kinfs-howto(7). To do without it, run `kinfs backup --stop --host {}`",
+                      backup.host)};
+}
+
 }  // namespace
 
 void report_backups(const std::vector<std::pair<Bytes, Row>>& rows, std::int64_t now_ms, Status& status) {
@@ -75,9 +84,13 @@ void report_backups(const std::vector<std::pair<Bytes, Row>>& rows, std::int64_t
     const bool is_last_of_host = record.good_ms != 0 && listed.insert(record.host).second;
     if (record.daily_since_ms == 0 && !is_last_of_host) continue;
     auto& shown = status.backups.emplace_back(shown_backup(record, now_ms));
-    shown.overdue = is_overdue(record, now_ms);
-    if (shown.overdue)
+    const bool has_ended = record.has_lost_its_host(status);
+    shown.overdue = has_ended || is_overdue(record, now_ms);
+    if (has_ended) {
+      status.problems.push_back(ended_backup_problem(shown));
+    } else if (shown.overdue) {
       status.problems.push_back(is_cut_off_from(record.host, status) ? unheard_problem(shown) : overdue_problem(shown));
+    }
   }
 }
 
