@@ -31,8 +31,8 @@ add_library(kinfs_core STATIC
             core/rows/opening_check.cc core/rows/opening_queue.cc core/rows/outbox.cc core/rows/put.cc core/rows/read.cc
             core/rows/relay.cc core/rows/replica.cc core/rows/replication.cc core/rows/spared_blocks.cc
             core/rows/value_patches.cc
-            core/members/bans.cc core/members/heartbeat.cc core/members/membership.cc core/members/transition.cc
-            core/members/volume_table.cc
+            core/members/bans.cc core/members/heartbeat.cc core/members/membership.cc core/members/old_shares.cc
+            core/members/transition.cc core/members/volume_table.cc
             core/admission/admission.cc core/admission/deferred_messages.cc)
 target_include_directories(kinfs_core PUBLIC ${cluster_ROOT})
 target_link_libraries(kinfs_core PUBLIC kinfs_client PRIVATE fmt::fmt spdlog::spdlog)

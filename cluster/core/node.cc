@@ -84,6 +84,7 @@ Result<void> Node::start(Time now) {
   node.anti_entropy.start();
   node.horizon.start();
   node.scrub.start();
+  node.old_shares.start(meta, /*is_new=*/!*stored);  // after the scrub, which would take the missing rows for damage
   const auto origin = node.run.new_id();
   node.effects.save(origin, {.meta = meta});
   node.effects.on_save_failure(origin, [this](const Error&) {
@@ -191,6 +192,7 @@ void Node::tick(Time now) {
   node.outbox.tick();
   node.deferred.look_again();
   node.membership.tick();
+  node.old_shares.tick();
   node.bans.tick();
   node.volumes.tick();
   node.transition.tick();
@@ -267,13 +269,12 @@ bool Node::has_rows(std::uint16_t partition) const {
          !node.disk.lacks(partition);
 }
 
-bool Node::keeps_all_files() const {
-  return std::ranges::all_of(parts_->ring.placement.active(), [this](const auto& entry) {
-    const auto& layout = *entry.second;
-    return layout.roams(self()) ||
-           (layout.has_files_everywhere() && layout.keeps(self(), ItemKind::kRow, file_shard(0)));
-  });
+bool Node::has_all_names() const {
+  const auto keeps = [this](const auto& entry) { return entry.second->keeps(self(), ItemKind::kRow, file_shard(0)); };
+  return all_files_since_ms().has_value() && std::ranges::all_of(parts_->ring.placement.active(), keeps);
 }
+
+std::optional<std::int64_t> Node::all_files_since_ms() const { return parts_->disk.dots.all_files_since_ms(); }
 
 Hlc Node::reaped_until(const RowKey& key, NodeId writer) const {
   const auto& node = *parts_;

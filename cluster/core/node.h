@@ -69,8 +69,11 @@ class Node {
   std::vector<NodeId> owners(std::uint16_t partition) const;
   /// Whether the store has all rows of a partition that this node has written or was given.
   bool has_rows(std::uint16_t partition) const;
-  /// Whether this node is to keep all rows of files, by each active layout.
-  bool keeps_all_files() const;
+  /// Whether this node has been given all rows of files. False while it joins or leaves, or fills its disk after an
+  /// upgrade. A disk may have lost rows since; see incomplete().
+  bool has_all_names() const;
+  /// See NodeMeta.
+  std::optional<std::int64_t> all_files_since_ms() const;
   /// Returns a clock up to which removals may have been forgotten (upkeep/reaper.h) although `writer`, whose version
   /// arrives in that row, knew nothing of them.
   Hlc reaped_until(const RowKey& key, NodeId writer) const;

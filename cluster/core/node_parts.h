@@ -14,6 +14,7 @@
 #include "cluster/core/members/bans.h"
 #include "cluster/core/members/heartbeat.h"
 #include "cluster/core/members/membership.h"
+#include "cluster/core/members/old_shares.h"
 #include "cluster/core/members/transition.h"
 #include "cluster/core/members/volume_table.h"
 #include "cluster/core/rows/blocks.h"
@@ -90,6 +91,7 @@ struct NodeParts : Core {
   OfflineEviction offline_eviction{{run, ring, disk, effects}, room, tree_refs};
   Membership membership{{run, ring, disk, effects, net},
                         {[this] { anti_entropy.members_changed(); }, [this](Gossip& out) { horizon.add_to(out); }}};
+  OldShares old_shares{{run, ring, disk, effects}};
   BanKeeper bans{{run, ring, disk, effects, net}, membership};
   VolumeTable volumes{{run, ring, disk, effects, net}};
   Heartbeat heartbeat{

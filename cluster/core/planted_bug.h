@@ -151,6 +151,8 @@ enum class PlantedBug : std::uint32_t {
   kLeaveOwnFiles,         // menders do not share the own files whose rules have ended
   kLeastRoom,             // the near host with the least room limits each history
   kShedTogether,          // a host sheds blocks that it has confirmed to another one meanwhile
+  kTrustShare,            // a disk with only a share of the rows of files counts as complete
+  kShowWhileFilling,      // its host shows files without a quorum before it is complete
   kSendUnguarded,         // rows travel without the rights of the folders above them
   kOpenUnchecked,         // a host shows an opening as soon as it has it
   kOpenByQuorum,          // a read by quorum shows the openings of a host that was cut off

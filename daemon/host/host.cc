@@ -104,10 +104,8 @@ void Host::add_services(const Checkpoint& last) {
   add<ForkLog>(store_, node_, FilePaths(store_, *index_));
   add<HistoryAudit>(*this, env);
   add<HistoryHandover>(*this, env, FilePaths(store_, *index_));
-  add<ReturnLog>(
-      store_, client(), env, [this] { return node_.keeps_all_files(); },
-      std::bind_front(&cluster::Node::reaped_until, &node_));
-  add<SnapshotCare>(*history_, store_, client(), env, [this] { return node_.keeps_all_files(); });
+  add<ReturnLog>(store_, client(), env, std::bind_front(&cluster::Node::reaped_until, &node_));
+  add<SnapshotCare>(*history_, store_, client(), env);
   add<WaitingRows>(node_, store_, *index_);
   add<Withheld>(*this, *index_, client(), env);
   feed_ = &add<NameFeed>(store_, env, fs::ReadingHost{node_.self(), config_.name});

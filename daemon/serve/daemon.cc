@@ -406,7 +406,7 @@ void Daemon::Impl::add_services() {
   host->add<KeyService>(loop, *host, config, run_file->name(), count);
   host->add<ChoiceKeeper>(*host, platform->env(), *pins, *evictions);
   host->add<ScrubPlace>(*node, *platform, config.data_dir);
-  host->add<BackupWatch>(*host, host->client(), platform->env());
+  host->add<BackupWatch>(*host, platform->env());
 }
 
 void Daemon::Impl::start_metrics() {

@@ -350,7 +350,7 @@ Task<Result<std::vector<std::vector<DirectoryName>>>> PastReader::removals() { r
 Task<std::vector<NamePlace>> PastReader::names_of(DirectoryId id) {
   PastQuestion question{.place = {id, ""}};
   auto names = co_await call<PastNamesCall>(question);
-  if (names && names->empty()) {  // this host may keep only its share of the rows
+  if (names && names->empty()) {  // this host may still be filling
     const auto all = co_await hosts(/*is_for_rows=*/true);
     std::vector<Task<Result<PastNamesCall::Response>>> calls;
     for (std::size_t i = 1; all && i < all->size(); ++i) {

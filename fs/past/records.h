@@ -195,7 +195,7 @@ struct PastQuestion {
   HistoryLimits limits;
   PastRoom room;
   std::vector<Forgetting> orders;
-  bool is_for_rows = false;  // kHosts is to name none if the receiver keeps all rows
+  bool is_for_rows = false;  // kHosts is to name none if the receiver has all names
   FileId file{};
   static auto fields(auto& v) {
     return std::tie(v.verb, v.host, v.place.first, v.place.second, v.stamp, v.limits, v.room, v.orders, v.is_for_rows,

@@ -57,8 +57,8 @@ struct LayoutId {
 enum class PlacementRule : std::uint32_t {
   kRing = 0,             // owners are the hosts that the ring names
   kBoundedLoads = 1,     // the same, but no host gets much more than its share
-  kRowsEverywhere = 2,   // the same, each host keeps all rows, unless there are too many hosts, and hosts may roam
-  kFilesEverywhere = 3,  // the same, but each of any number of hosts keeps all rows of files, and a few own these
+  kRowsEverywhere = 2,   // the same, each host keeps the keys too, unless there are too many, and hosts may roam
+  kFilesEverywhere = 3,  // the same, but a few hosts own all rows of files
 };
 inline constexpr auto kLatestRule = PlacementRule::kFilesEverywhere;
 /// The least rule of a cluster that hosts can join.

@@ -431,6 +431,7 @@ Bytes encode_meta(const NodeMeta& meta) {
   for (const auto floor : meta.floors) p.add_floor(floor.value);
   p.set_horizon(meta.horizon.value);
   p.set_age_ms(meta.age_ms);
+  if (meta.all_files_since_ms) p.set_all_files_since_ms(*meta.all_files_since_ms);
   p.set_incomplete(meta.incomplete);
   p.set_run(meta.run);
   p.set_layout_number(meta.layout_number);
@@ -469,6 +470,7 @@ Result<NodeMeta> decode_meta(ByteView bytes) {
   for (const auto floor : p.floor()) meta.floors.push_back({floor});
   meta.horizon = {p.horizon()};
   meta.age_ms = p.age_ms();
+  if (p.has_all_files_since_ms()) meta.all_files_since_ms = p.all_files_since_ms();
   meta.incomplete = p.incomplete();
   meta.run = std::move(*p.mutable_run());
   meta.layout_number = p.layout_number();

@@ -95,6 +95,9 @@ struct NodeMeta {
   ContactBook contacts;
   Bans bans;  // see cluster/core/members/bans.h
   DotDates dates;
+  /// The wall time from which the host has kept all rows of files; 0: from its beginning. Absent while it may have only
+  /// the share that an earlier release gave it; see cluster/core/members/old_shares.h.
+  std::optional<std::int64_t> all_files_since_ms;
   bool operator==(const NodeMeta&) const = default;
 };
 

@@ -303,7 +303,7 @@ TEST_F(ContactsTest, AHostThatSleptInAWriteGivesNoInventoryAtFirst) {
   EXPECT_TRUE(inventory_for(kDesktop).needs.empty());
 }
 
-TEST_F(ContactsTest, NothingGoesDuringACutWhereNotEachHostHasAllRows) {
+TEST_F(ContactsTest, AFixedListKeepsNoRecordsBeforeItsFirstLargeFile) {
   config.members.push_back({NodeId{4}, "host4", "test", Bytes(32, 4)});
   Batch fresh;
   fresh.meta = disk.meta().value().value();
@@ -314,6 +314,12 @@ TEST_F(ContactsTest, NothingGoesDuringACutWhereNotEachHostHasAllRows) {
   present.clear();
   play();
   EXPECT_EQ(node->space().waits_for.size(), 3U);
+  auto large = version("large");
+  large.tree = BlockTree{"file", 0, sha256("large")};
+  add_version(row, std::move(large), {kDesktop, ++events});
+  receive(kDesktop, 1'000'000 + events, WriteRows{kVolumeHome, "p", {{"k", row}}, false, {}});
+  play(1);
+  EXPECT_TRUE(node->space().waits_for.empty());
 }
 
 TEST_F(ContactsTest, AnIdleClusterTakesNoInventories) {

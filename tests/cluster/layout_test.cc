@@ -156,6 +156,19 @@ TEST(Layout, EachOfAFewHostsKeepsAllRows) {
   }
 }
 
+TEST(Layout, EachHostKeepsAllFilesByEachRule) {
+  const auto members = hosts(10, 5);
+  for (const auto rule : {PlacementRule::kRing, kCommonRule, PlacementRule::kRowsEverywhere, kLatestRule}) {
+    const auto layout = layout_of(members, rule);
+    EXPECT_TRUE(layout.splits_rows());
+    for (std::uint16_t p = 0; p < kPartitions; ++p) {
+      ASSERT_EQ(layout.keepers(ItemKind::kRow, file_shard(p)).size(), 10U);
+      ASSERT_EQ(layout.keepers(ItemKind::kRow, key_shard(p)).size(), 3U);
+      ASSERT_EQ(layout.had_files(members[0].node, p), rule == kLatestRule || layout.owns(members[0].node, p));
+    }
+  }
+}
+
 TEST(Layout, ARoamingHostKeepsAllAndOwnsNothing) {
   const auto members = hosts(5, 7);
   const std::set<NodeId> roaming{members[1].node, members[3].node};

@@ -58,13 +58,16 @@ TEST_F(LeaseHoldersTest, AMountThatIsDeniedANewLeaseKeepsItsOldOne) {
   start_with_leases();
   const auto leased = follow(follow(0).number);
   ASSERT_GT(leased.lease_ms.value_or(0), kReadLeaseMs / 2);
-  // While a fourth host joins, no host keeps all rows.
+  // No host is current while a fourth one joins.
   node->request(1, AdmitRequest{member(4)}, 4000, now);
   run();
   ASSERT_TRUE(node->layouts().changing());
-  ASSERT_EQ(follow(leased.number).number, 0U);
-  const auto change = write(directory_not_owned_by(NodeId{4}), "file", NodeId{2});
-  receive(NodeId{2}, 50, WriteRows{change.volume, change.partition_key, change.rows});
+  answers.clear();
+  node->request(2, ChangesRequest{ClientId{7}, leased.number, true}, 4000, now);
+  run();
+  const auto change = write("d", "file", NodeId{2});
+  receive(NodeId{2}, 50, WriteRows{kVolumeHome, change.partition_key, change.rows});
+  ASSERT_EQ(std::get<Changes>(answers.at(0)).lease_ms, 0U);
   wait(kReadLeaseMs / 4);
   ASSERT_FALSE(next<WriteRowsReply>(0)) << "the mount still shows the old file";
   wait(kReadGrantMs);

@@ -145,6 +145,8 @@ TEST_F(MembersTest, AStoredLayoutTurnsToTheLatestRule) {
   start();
   tick();
   EXPECT_EQ(node->layouts().head().rule, PlacementRule::kRowsEverywhere);
+  EXPECT_NE(node->incomplete(), 0U) << "an earlier release has left it only a share of the files";
+  EXPECT_FALSE(node->has_all_names());
   EXPECT_TRUE(node->layouts().changing());
 }
 

@@ -59,7 +59,9 @@ class SurrenderTest : public CoreTest {
       receive(m.to, m.id, SyncStoreReply{restarts ? "start " + std::to_string(asked) : "one start"});
     } else if (const auto* sums = std::get_if<ComparePartitions>(&m.body)) {
       ComparePartitionsReply reply;
-      for (std::uint32_t i = 0; lacks && i < sums->sums.size(); ++i) reply.differing.push_back(i);
+      for (std::uint32_t i = 0; lacks && i < sums->sums.size(); ++i) {
+        if (sums->sums[i].items != 0) reply.differing.push_back(i);
+      }
       receive(m.to, m.id, reply);
     } else if (const auto* items = std::get_if<CompareItems>(&m.body)) {
       CompareItemsReply reply;

@@ -163,19 +163,24 @@ class Lab:
         must(os.path.join(programs, "kinfs"), "lab", "up", "--nodes", str(self.hosts), *self.options, self.root)
         return self
 
-    def use_fixed_list(self):
-        """Starts the lab anew with a fixed list of hosts, which keep only the rows that they own."""
+    def use_fixed_list(self, programs=BIN):
+        """Starts the lab anew with a fixed list of hosts."""
+        command = os.path.join(programs, "kinfs")
         for host in self.each():
             self.lab("kill", host)
             shutil.rmtree(self.state(f"host{host}", "data"))
         record = self.state("lab.json")
         write(record, json.dumps({**json.loads(read(record)), "lists_hosts": True}))
         for host in self.each():
-            kinfs("lab", "start", self.root, str(host))  # a mount fails until the owners of the top folder run
+            run(command, "lab", "start", self.root, str(host))  # a mount may fail until the top folder's owners run
         for host in self.each():
             self.lab("kill", host)
-            self.lab("start", host)
-        wait_until(lambda: all(self.status(host)["safe"] for host in self.each()), 30, "all hosts are in order")
+            wait_until(lambda: run(command, "lab", "start", self.root, str(host)).returncode == 0, 30, "it is back")
+
+        def is_safe(host):
+            asked = run(command, "--socket", self.state(f"host{host}", "kinfsd.sock"), "status", "--json")
+            return json.loads(asked.stdout)["safe"]
+        wait_until(lambda: all(map(is_safe, self.each())), 30, "all hosts are in order")
 
     def stop(self):
         wrong = take_down(self.root)

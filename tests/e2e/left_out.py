@@ -147,18 +147,5 @@ class LeftOut(Restoring):
         self.assertIn("too deep", self.says(4, "restore", ".", "--exact", "--at", before))
 
 
-class SharesOfRows(Restoring):
-    hosts = 6
-
-    @classmethod
-    def setUpClass(cls):
-        super().setUpClass()
-        cls.lab.use_fixed_list()
-
-    def test_a_snapshot_needs_no_history(self):
-        self.assertFalse(self.lab.status(1)["cluster"]["has_all_names"])
-        LeftOut.test_a_snapshot_needs_no_history_for_the_files_of_a_colleague(self)
-
-
 if __name__ == "__main__":
     e2e.main()

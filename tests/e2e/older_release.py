@@ -267,7 +267,7 @@ class Opening(unittest.TestCase):
         if "own" in expected:
             self.check_local_folder(lab)
         for host in lab.each():
-            if "--roaming" in lab.options:  # the journal has to arrive first
+            if "--roaming" in lab.options or lab.hosts > 3:  # the journal, or all names, have to arrive first
                 wait_until(lambda: shown(lab.at(host)) == expected, 30, f"host {host} shows everything")
             self.assertEqual(shown(lab.at(host)), expected, f"on host {host}")
             self.assertEqual(lab.status(host).get("forks", []), [])

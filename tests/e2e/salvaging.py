@@ -1,5 +1,4 @@
 """Tests that damage to the only host's database costs an export and a salvage only the files that it has hit."""
-import contextlib
 import glob
 import hashlib
 import os
@@ -287,8 +286,8 @@ class BesideAnotherHost(SalvageTest):
                 self.assertEqual(os.stat(self.lab.at(host, name)).st_mode & 0o777, 0o700, name)
 
 
-class WithShares(SalvageTest):
-    """Only three of the four hosts keep each row."""
+class FixedList(SalvageTest):
+    """Only three of the four hosts own each row."""
     hosts = 4
 
     def test_a_lost_chmod_closes_its_folder(self):
@@ -299,13 +298,9 @@ class WithShares(SalvageTest):
             folders[name] = os.open(self.lab.at(1, name), os.O_RDONLY)
         for host in (2, 3, 4):
             self.lab.lab("kill", host)
-        closed = []
-        for name, folder in folders.items():
-            with contextlib.suppress(OSError):  # host 1 may not keep this row
-                os.fchmod(folder, 0o700)
-                closed.append(name)
+        for folder in folders.values():
+            os.fchmod(folder, 0o700)
             os.close(folder)
-        self.assertTrue(closed)
         self.lab.lab("kill", 1)
         self.start_daemon(1)
         self.lab.lab("kill", 1)
@@ -316,7 +311,7 @@ class WithShares(SalvageTest):
         self.lab.lab("start", 2)
 
         def open_ones():
-            return [name for name in closed if os.stat(self.lab.at(2, name)).st_mode & 0o077]
+            return [name for name in folders if os.stat(self.lab.at(2, name)).st_mode & 0o077]
         wait_until(lambda: not open_ones(), 10, lambda: f"open: {open_ones()}")
 
 

@@ -156,6 +156,8 @@ const std::map<std::string, PlantedBug> kBugs{
     {"renew-for-ever", PlantedBug::kRenewForEver},
     {"lease-keys", PlantedBug::kLeaseKeys},
     {"await-silently", PlantedBug::kAwaitSilently},
+    {"trust-share", PlantedBug::kTrustShare},
+    {"show-while-filling", PlantedBug::kShowWhileFilling},
     {"hint-for-all", PlantedBug::kHintForAll},
     {"drop-overtaken", PlantedBug::kDropOvertaken},
     {"trust-carrier", PlantedBug::kTrustCarrier},

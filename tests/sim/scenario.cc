@@ -331,6 +331,8 @@ Result<void> Scenario::fault(const std::string& what, std::size_t host) {
   } else if (what == "restore-clock") {
     world_->restore_clock(host);
     clock_ = cluster::HlcClock();  // the programs of that host start anew too
+  } else if (what == "outdate") {
+    world_->outdate_disk(host);
   } else if (what == "empty") {
     world_->empty_disk(host);
   } else {

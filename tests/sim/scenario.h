@@ -6,7 +6,7 @@
 //       reaping                         and what was removed is forgotten after 2 s
 //       reclaiming                      and a block that no version needs is given up after 12 s
 //       joining                         host 1 is alone at first
-//       keeping                         each host has all rows
+//       keeping                         each host has all keys, and not only all rows of files
 //       roaming                         and the last one roams
 //       roaming=N                       and the last N roam
 //       leasing                         hosts take read leases, and compare as seldom as kinfsd does
@@ -45,6 +45,7 @@
 //   fill HOST ... | free HOST ...       its disk refuses all writes, or has room again; see also scenario_room.h
 //   damage KEY on HOST                  its copy of the row cannot be read any more
 //   back-up HOST | restore HOST | empty HOST   its disk; the process is to be started anew on it
+//   outdate HOST ...                    kills it, and leaves it only the rows of files that an earlier release gave it
 //   clock HOST MINUTES                  ahead of what time it is
 //   restore-clock HOST                  to the time of its backup; it has no battery, and `clock HOST 0` is its NTP
 //   join HOST via HOST | leave HOST via HOST | excuse HOST via HOST   and that change comes to its end

@@ -252,6 +252,8 @@ class World {
   /// These two end the process first.
   void restore_disk(std::size_t host);
   void empty_disk(std::size_t host);
+  /// Ends the process, and leaves the rows and the record that a release with shares kept on a host of a fixed list.
+  void outdate_disk(std::size_t host);
   /// As empty_disk(), but the host, which must be up, keeps the addresses of the present members.
   void renew_disk(std::size_t host);
   /// As restore_disk(), but nothing tells the next start of it, so that it uses the same dots again.

@@ -125,6 +125,25 @@ void World::empty_disk(std::size_t host) {
   replace_disk(host, std::make_unique<MemStore>(), true);
 }
 
+void World::outdate_disk(std::size_t host) {
+  crash(host, false);
+  if (tracing()) trace(fmt::format("host{}: its disk is that of an earlier release", host + 1));
+  auto& store = *hosts_[host].store;
+  const auto layout = layout_of(only_layout());
+  Batch batch;
+  auto meta = store.meta().value().value_or(NodeMeta{});
+  meta.all_files_since_ms.reset();
+  meta.contacts = {};
+  batch.meta = std::move(meta);
+  for (const auto& key : store.row_keys()) {
+    if (key.volume != kVolumeHome || layout->had_files(id_of(host), partition_of(key.volume, key.partition_key)))
+      continue;
+    batch.erase_rows.push_back(key);
+    if (observer_ != nullptr) observer_->lost_row(host, key);
+  }
+  if (!store.apply(batch) || !store.sync()) complaints.insert("a disk cannot be outdated");
+}
+
 void World::renew_disk(std::size_t host) {
   if (joins()) hosts_[host].told = node(host).members();
   empty_disk(host);

@@ -29,6 +29,7 @@ class BanKeeper;
 class Contacts;
 class Horizon;
 class Membership;
+class OldShares;
 class OwnDisk;
 class Reaper;
 class Surrender;
@@ -106,6 +107,17 @@ class DotSource {
   }
   /// Whether the disk is sure to have everything that earlier starts wrote.
   bool nothing_lost() const { return nothing_lost_; }
+  /// See NodeMeta.
+  const std::optional<std::int64_t>& all_files_since_ms() const { return meta_.all_files_since_ms; }
+  NodeMeta with_all_files(Only<OldShares>, std::int64_t since_ms) {
+    meta_.all_files_since_ms = since_ms;
+    return meta_;
+  }
+  /// Notes that rows may be missing in these partitions too, and returns the record to save.
+  NodeMeta with_missing(Only<OldShares>, std::span<const std::uint16_t> partitions) {
+    for (const auto partition : partitions) name_partition(meta_.incomplete, partition);
+    return meta_;
+  }
   /// The limit of this node's horizon (horizon.h).
   Hlc horizon() const { return meta_.horizon; }
   NodeMeta with_horizon(Only<Horizon>, Hlc horizon) {

@@ -53,8 +53,9 @@ std::optional<NodeMeta> OwnDisk::has_what_they_have(const std::set<NodeId>& node
   for (const auto p : ring_.placement.shards()) {
     if (!dots.lacks(p) || !ring_.keeps(ItemKind::kRow, p)) continue;
     const auto others = ring_.placement.others_with(p, run_.config.self);
-    const bool all = std::all_of(others.begin(), others.end(), [&](NodeId node) { return compared_.contains(node); });
-    if (!all) name_partition(left, partition_of(p));
+    // A stolen host of a fixed list stays an owner, and never answers.
+    const auto is_done = [&](NodeId node) { return compared_.contains(node) || ring_.bans.has(node); };
+    if (!std::ranges::all_of(others, is_done)) name_partition(left, partition_of(p));
   }
   return dots.with_incomplete(this, left);
 }

@@ -47,8 +47,7 @@ bool UncheckedOpenings::is_ahead_of(NodeId node) const {
   if (contains(lacking, kJournal)) return true;
   const auto& layout = ring_.placement.head();
   std::erase_if(lacking, [&](NodeId host) {
-    const bool votes = layout.splits_rows() ? layout.owns(host, file_shard(0)) : !layout.roams(host);
-    return !votes || !ring_.placement.hosts().contains(host) ||
+    return !layout.owns_files(host) || !ring_.placement.hosts().contains(host) ||
            disk_.store.hints(host, 0, 1).value_or(std::vector<Hint>(1)).empty();
   });
   return lacking.size() >= ring_.placement.read_quorum() && std::ranges::any_of(lacking, [&](NodeId host) {
@@ -78,7 +77,7 @@ void UncheckedOpenings::list(Batch& batch, bool is_put) {
   if (rule == nullptr || run_.config.compare_interval_ms == 0 || run_.bug(PlantedBug::kOpenUnchecked)) return;
   for (const auto& [key, row] : batch.rows) {
     const auto events = rule->openings_in(key, row);
-    if (events.empty() || !ring_.placement.head().has_files_everywhere() || (is_put && ring_.roams())) continue;
+    if (events.empty() || (is_put && ring_.roams())) continue;
     const auto before = disk_.row(key).value_or(Row()).context;
     for (const auto& event : events) {
       if (before.covers(event) || !row.context.covers(event)) continue;

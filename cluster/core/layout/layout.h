@@ -9,16 +9,17 @@
 // weight, and is at most one copy of everything. The partitions are placed in an order that spreads the passed ones
 // over the ring, so that a host which joins moves little more data than it gets.
 //
-// By the rule kRowsEverywhere each host keeps all rows, as long as there are at most kMostKeepers hosts. So a host that
-// is cut off has all names and all small files. Only the owners vote. The other hosts are *keepers*: they are given
-// what they miss, as owners are, but no write and no read waits for them.
+// By each rule, every host keeps all rows of files (model/shard.h). So a host that is cut off has all names and all
+// small files. Only the owners vote. The other hosts are *keepers*: they are given what they miss, as owners are, but
+// no write and no read waits for them.
 //
+// By the rule kRowsEverywhere each host keeps the rows of keys too, as long as there are at most kMostKeepers hosts.
 // By that rule hosts may *roam*, too. A roaming host is no part of the ring. It keeps all rows, and all blocks that it
 // has room for, and serves its own clients from them (OwnDisk::works_alone). The others are *near hosts*. If all hosts
 // were to roam, all are near.
 //
-// Larger clusters go by the rule kFilesEverywhere. Each host keeps all rows of files (model/shard.h), and the same N
-// near hosts own all of them, so that a read lease needs only these. Keys and blocks stay on the ring.
+// Larger clusters go by the rule kFilesEverywhere. The same N near hosts own all rows of files, so that a read lease
+// needs only these. Keys and blocks stay on the ring.
 #pragma once
 
 #include <algorithm>
@@ -51,21 +52,29 @@ class Layout {
   LayoutId id() const { return id_; }
   /// All members: the owners, best first, the roaming hosts, then the others, which stand in for them in this order.
   std::span<const NodeId> preference(Shard shard) const {
-    if (splits_rows() && is_file_shard(shard)) return file_order_;
+    if (!file_order_.empty() && is_file_shard(shard)) return file_order_;
     return {order_.data() + std::size_t{partition_of(shard)} * hosts_, hosts_};
   }
   std::span<const NodeId> owners(Shard shard) const { return preference(shard).first(replicas_); }
   bool owns(NodeId node, Shard shard) const;
   /// The hosts that keep all rows of a shard, or the blocks of a partition: its owners, then the keepers.
   std::span<const NodeId> keepers(ItemKind kind, Shard shard) const {
-    const bool all = kind == ItemKind::kRow && (has_rows_everywhere_ || (splits_rows() && is_file_shard(shard)));
+    const bool all = kind == ItemKind::kRow && (has_rows_everywhere_ || is_file_shard(shard));
     return preference(shard).first(all ? hosts_ : replicas_ + roaming_.size());
   }
   bool keeps(NodeId node, ItemKind kind, Shard shard) const;
-  /// Whether the rows of files have other owners than the keys of their partition.
-  bool splits_rows() const { return !file_order_.empty(); }
-  /// Whether each host keeps all rows of files.
-  bool has_files_everywhere() const { return keepers(ItemKind::kRow, file_shard(0)).size() == hosts_; }
+  /// Whether releases before 0.6 gave `node` the rows of files of that partition (members/old_shares.h).
+  bool had_files(NodeId node, std::uint16_t partition) const {
+    return keeps(node, ItemKind::kRow, file_order_.empty() ? partition : file_shard(partition));
+  }
+  /// Whether the rows of files have other keepers or owners than the keys of their partition.
+  bool splits_rows() const { return !file_order_.empty() || splits_on_ring(); }
+  /// Whether they have the same owners, and more keepers, as in a fixed list of more hosts than copies.
+  bool splits_on_ring() const { return file_order_.empty() && !has_rows_everywhere_ && near_hosts() > replicas_; }
+  /// Whether hosts save on the work that grows with their number, such as hints for each keeper.
+  bool is_large() const { return !file_order_.empty() || (splits_on_ring() && hosts_ > kMostKeepers); }
+  /// Whether `node`, a member, may own rows of files.
+  bool owns_files(NodeId node) const { return file_order_.empty() ? !roams(node) : owns(node, file_shard(0)); }
   bool roams(NodeId node) const { return std::binary_search(roaming_.begin(), roaming_.end(), node); }
   std::uint32_t replicas() const { return replicas_; }
   std::size_t hosts() const { return hosts_; }

@@ -47,8 +47,7 @@ void ChangeFeed::ask(const Asker& asker, const ChangesRequest& request) {
   answer(mount, {});  // to a question over a connection that broke
   mount.waiting = asker;
   mount.asked_real_ms = run_.now.real_ms();
-  const bool sees_all = ring_.roams() || ring_.placement.head().has_files_everywhere();
-  mount.wants_lease = run_.config.leases && sees_all ? std::optional(request.wants_lease) : std::nullopt;
+  mount.wants_lease = run_.config.leases ? std::optional(request.wants_lease) : std::nullopt;
   if (mount.wants_lease == true) holder_.want();
   // A mount that is denied a new lease still trusts its old one.
   if (!request.wants_lease) mount.leased_until_ms = 0;

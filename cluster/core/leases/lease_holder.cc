@@ -21,8 +21,7 @@ std::optional<std::vector<NodeId>> LeaseHolder::needed_circle() const {
   std::vector<NodeId> circle;
   std::size_t away = 0;
   for (const auto node : placement.hosts()) {
-    const bool votes = head.splits_rows() ? head.owns(node, file_shard(0)) : !head.roams(node);
-    if (node == run_.config.self || !votes) continue;
+    if (node == run_.config.self || !head.owns_files(node)) continue;
     if (!ring_.peers.healthy(node)) {
       ++away;
       continue;

@@ -10,8 +10,8 @@
 //     from outside the circle, and that member had confirmed it by then.
 //  3. Any other write was held back, by its coordinator or by that member.
 //
-// Where a few hosts own all rows of files (layout/layout.h), these alone count as near hosts in the above, and a lease
-// covers no keys. Any near host may hold one.
+// Where a few hosts own all rows of files (layout/layout.h), these alone count as near hosts in the above, and any near
+// host may hold a lease. A lease covers keys only where each host keeps them.
 //
 // The comparison is one digest over all rows. If the digests keep differing, a pass of anti-entropy takes its place.
 // Leases are taken only while somebody wants them, so idle hosts rest, and delay no writer.

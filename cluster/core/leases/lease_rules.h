@@ -19,11 +19,12 @@ inline bool is_leased(const Run& run, const Ring& ring, VolumeId volume) {
 }
 
 /// Whether this node can take part: it is a near host with all rows, and the members do not change. Without
-/// anti-entropy, reads by quorum are all that brings replicas together.
+/// anti-entropy, reads by quorum are all that brings replicas together. In a long fixed list, each holder would have to
+/// ask all other hosts five times a second.
 inline bool takes_part_in_leases(const Run& run, const Ring& ring, const OwnDisk& disk) {
-  const auto& head = ring.placement.head();
+  const bool is_long_list = ring.placement.head().splits_on_ring() && ring.placement.head().is_large();
   return run.config.leases && run.config.compare_interval_ms != 0 && ring.placement.hosts().contains(run.config.self) &&
-         !ring.roams() && !ring.placement.history().changing() && head.has_files_everywhere() && !disk.dots.lacks_any();
+         !ring.roams() && !ring.placement.history().changing() && !is_long_list && !disk.dots.lacks_any();
 }
 
 /// Returns one digest over all rows that a lease covers, without reading them.

@@ -317,7 +317,8 @@ void Membership::make(const std::optional<Asker>& asker, NodeId node, Role role,
   making_ = Making{run_.new_id(), asker, node, history(), std::move(members)};
   auto rule = role.roams ? PlacementRule::kRowsEverywhere : kCommonRule;
   const auto hosts = ring_.placement.head().hosts() + (is_new ? 1 : 0);
-  if (rule_for(hosts, run_.config.rule) == PlacementRule::kFilesEverywhere) rule = PlacementRule::kFilesEverywhere;
+  if (hosts > std::min<std::size_t>(history().head().replicas, kMostKeepers))
+    rule = std::max(rule, rule_for(hosts, run_.config.rule));
   making_->history.change({{node, role}}, rule);
   making_->saved_by = save();
 }

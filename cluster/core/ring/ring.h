@@ -53,7 +53,7 @@ class Ring : Uses<const Run> {
   /// their hints: a laptop may reach none of their owners.
   bool is_left_to_compare(NodeId node) const {
     constexpr std::int64_t kAwayMs = 30'000;
-    return placement.head().splits_rows() && run_.config.compare_interval_ms != 0 && peers.is_away_for(node, kAwayMs) &&
+    return placement.head().is_large() && run_.config.compare_interval_ms != 0 && peers.is_away_for(node, kAwayMs) &&
            !way_to(node) && !run_.bug(PlantedBug::kHintForAll);
   }
   /// Whether `node`, a keeper, is to get all rows or blocks of a partition without asking for them (upkeep/room.h).

@@ -17,7 +17,7 @@ std::vector<NodeId> take_out_roaming(const Ring& ring, std::uint16_t partition, 
   for (auto i = plan.keepers; i-- > 0;) {
     const auto keeper = plan.preference[i];
     // With a stand-in for each absent laptop of a large team, each near host would keep each block.
-    const bool gets_stand_in = !ring.peers.healthy(keeper) && !ring.placement.head().splits_rows();
+    const bool gets_stand_in = !ring.peers.healthy(keeper) && !ring.placement.head().is_large();
     if (ring.roams() || !ring.is_far(keeper) || gets_stand_in || ring.placement.owns(keeper, partition)) continue;
     out.push_back(keeper);
     plan.preference.erase(plan.preference.begin() + static_cast<std::ptrdiff_t>(i));

@@ -55,7 +55,7 @@ void Outbox::send_from(Queue& queue, NodeId to) {
 
 void Outbox::tick() {
   if (run_.now.mono_ms >= next_ms_) {
-    if (ring_.placement.head().splits_rows()) next_ms_ = run_.now.mono_ms + kPausePerHostMs * std::ssize(queues_);
+    if (ring_.placement.head().is_large()) next_ms_ = run_.now.mono_ms + kPausePerHostMs * std::ssize(queues_);
     for (auto& [to, queue] : queues_) send_from(queue, to);
   }
   std::erase_if(queues_, [](const auto& entry) { return entry.second.entries.empty(); });

@@ -284,6 +284,13 @@ bool ReadCoordinator::has_replica(const UnderWay& op) const {
 // 3. Reconcile causally. 4. Return every concurrent version and one context.
 void ReadCoordinator::answer(std::uint64_t id, UnderWay& op, bool degraded) {
   if (degraded) run_.count(&Counters::degraded_reads);
+  const bool is_filling = !disk_.dots.all_files_since_ms() && !run_.bug(PlantedBug::kShowWhileFilling);
+  if (degraded && is_filling && volume_of(op.request) == kVolumeHome) {  // see members/old_shares.h
+    return net_.answer(id, op.asker,
+                       Error{Errc::kUnavailable,
+                             "this host has been upgraded, and needs the other hosts until it has copied all names; "
+                             "upgrade and start them"});
+  }
   PartitionStat stat;
   for (const auto& found : op.found) stat = std::max(stat, found.stat);
   // When all replicas have answered alike, the first page can be moved out: repair needs it no more.

@@ -37,14 +37,14 @@ void AntiEntropy::came_back(NodeId node) {
   wanted_.insert(node);
   if (!ring_.placement.head().roams(node)) missed_ms_[node] = run_.now.mono_ms;
   give_from_ms_ = std::min(give_from_ms_, run_.now.mono_ms + kAgainMs);
-  started_ |= ring_.placement.head().splits_rows();  // this node may have got no hints, and that one may not compare
+  started_ |= ring_.placement.head().is_large();  // this node may have got no hints, and that one may not compare
 }
 
 void AntiEntropy::members_changed() {
   if (run_.config.compare_interval_ms == 0) return;
   next_periodic_ms_ = next_surrender_ms_ = run_.now.mono_ms;
   const auto& layout = ring_.placement.head();
-  if (!layout.splits_rows() || ring_.roams()) return;
+  if (!layout.is_large() || ring_.roams()) return;
   // A laptop may now have the last copy of a block.
   if (pass_ && !pass_->only_gives()) abandon_pass();
   started_ |= std::erase_if(taken_since_ms_, [&](const auto& entry) { return layout.roams(entry.first); }) != 0;
@@ -460,11 +460,15 @@ SyncStore AntiEntropy::floors_for(NodeId node, const Peer& peer) const {
   if (pass_->aim != Aim::kGiveAll || !peer.run || ring_.placement.head().id() != pass_->head) return out;
   if (without_rows_.contains(node)) return out;
   out.run = *peer.run;
+  const auto floor_of = [this](Shard shard) { return std::min(pass_->floors[shard], disk_.dots.floor(shard)); };
   for (const auto p : ring_.placement.shards()) {
-    const bool whole = !pass_->unreadable.contains({ItemKind::kRow, p});
-    const auto floor = std::min(pass_->floors[p], disk_.dots.floor(p));
-    if (whole && floor != Hlc{} && ring_.placement.head().keeps(node, ItemKind::kRow, p))
-      out.floors.emplace_back(p, floor);
+    if (pass_->unreadable.contains({ItemKind::kRow, p}) || !ring_.placement.head().keeps(node, ItemKind::kRow, p))
+      continue;
+    if (floor_of(p) != Hlc{}) out.floors.emplace_back(p, floor_of(p));
+    // An earlier layout may have reaped files and keys apart.
+    for (const auto half : {file_shard(partition_of(p)), key_shard(partition_of(p))}) {
+      if (p < kPartitions && floor_of(half) > floor_of(p)) out.floors.emplace_back(half, floor_of(half));
+    }
   }
   return out;
 }
@@ -511,7 +515,7 @@ bool AntiEntropy::concerns(const Place& place) const {
 /// In a large cluster, two hosts without a vote compare only while no owner is in reach.
 bool AntiEntropy::is_left_to_owners(Shard shard, NodeId peer) const {
   const auto& placement = ring_.placement;
-  if (!placement.head().splits_rows() || placement.owns(run_.config.self, shard) || placement.owns(peer, shard))
+  if (!placement.head().is_large() || placement.owns(run_.config.self, shard) || placement.owns(peer, shard))
     return false;
   return std::ranges::any_of(placement.head().owners(shard), [this](NodeId node) { return ring_.peers.healthy(node); });
 }

@@ -29,10 +29,9 @@ LeafSet set_of(const std::vector<std::uint32_t>& leaves) {
 
 /// Keeps the blocks that a present version of a file may need, or one that is still to come; `with_past`, also those of
 /// this host's history. Returns whether there were others.
-bool keep_live(const Run& run, const Ring& ring, const OwnDisk& disk, std::deque<Bytes>& blocks,
-               bool with_past = false) {
+bool keep_live(const Run& run, const OwnDisk& disk, std::deque<Bytes>& blocks, bool with_past = false) {
   const auto young_ms = run.config.reclaim_after_ms;
-  if (young_ms == 0 || disk.dots.lacks_any() || !ring.placement.reading().has_files_everywhere()) return false;
+  if (young_ms == 0 || disk.dots.lacks_any()) return false;
   std::optional<BlockKey> span;
   std::optional<std::set<Digest256>> live;
   const auto is_past = [&](const Bytes& name) {
@@ -252,7 +251,7 @@ void AntiEntropy::forget(const Reap& reap) {
 /// once after it may have lost some.
 void AntiEntropy::leave_reclaimed(NodeId node, Walk& walk) {
   const auto& layout = ring_.placement.head();
-  if (walk.place.first == ItemKind::kRow || pass_->only_gives() || !layout.splits_rows() ||
+  if (walk.place.first == ItemKind::kRow || pass_->only_gives() || !layout.is_large() ||
       run_.config.reclaim_after_ms == 0 || ring_.roams() == layout.roams(node) || run_.bug(PlantedBug::kPassReclaimed))
     return;
   if (ring_.roams()) return walk.give.clear();
@@ -275,7 +274,7 @@ void AntiEntropy::leave_reclaimed(NodeId node, Walk& walk) {
 
 void AntiEntropy::put_off_past(Walk& walk) {
   if (pass_->aim != Aim::kGiveAll || walk.place.first == ItemKind::kRow || past_ == Past::kDue) return;
-  if (leaves() && keep_live(run_, ring_, disk_, walk.give)) past_ = Past::kPutOff;
+  if (leaves() && keep_live(run_, disk_, walk.give)) past_ = Past::kPutOff;
 }
 
 /// Gives nothing to a node without room, and notes if it lacks a block that must not go with this disk.
@@ -285,7 +284,7 @@ void AntiEntropy::spare(NodeId node, Walk& walk) {
   if (run_.bug(PlantedBug::kAwaitFullHost)) return leave_over(node);
   // A host that leaves reclaims nothing any more, so it would wait for ever with blocks that nobody needs.
   const bool gives_up_disk = !ring_.placement.history().is_member(run_.config.self);
-  if (leaves() && keep_live(run_, ring_, disk_, lacked, /*with_past=*/gives_up_disk) && lacked.empty()) return;
+  if (leaves() && keep_live(run_, disk_, lacked, /*with_past=*/gives_up_disk) && lacked.empty()) return;
   pass_->spared[node].insert(walk.place.second);
   still_spared_[node][walk.place.second] = disk_.changes.count(ItemKind::kBlock, walk.place.second);
   walk.to_end = true;
@@ -452,7 +451,7 @@ void AntiEntropy::row_fetched(const Exchange& exchange, const RowKey& key, const
       stored->empty() && reply.row.is_grave() && disk_.dots.dates().date_of(reply.row) <= reaped(exchange.place);
   if (was_reaped && !ring_.placement.owns(from, exchange.place.second)) return;  // that keeper will forget it too
   disk_.observe(reply.row);
-  const auto floor = disk_.floor(exchange.place.second);
+  const auto floor = disk_.floor(shard_of(key.volume, key.partition_key));
   Row merged = run_.bug(PlantedBug::kAdoptPeersRow)
                    ? reply.row
                    : merge(FlooredRow{*stored, floor}, FlooredRow{reply.row, horizon_.believed(reply.floor)},
@@ -532,7 +531,7 @@ bool AntiEntropy::check_copies() {
     const auto owners = ring_.placement.head().owners(is_row ? shard_of(row.volume, row.partition_key)
                                                              : partition_of(block.volume, block_partition_key(block)));
     const bool lacks_room = !is_row && std::ranges::all_of(owners, std::bind_front(&Ring::is_full, &ring_));
-    if (std::deque<Bytes> one{name}; lacks_room && keep_live(run_, ring_, disk_, one, /*with_past=*/true)) continue;
+    if (std::deque<Bytes> one{name}; lacks_room && keep_live(run_, disk_, one, /*with_past=*/true)) continue;
     again.push_back({.key = name});
     obstacle_ = Obstacle{owners.front(),
                          {lacks_room ? Errc::kNoSpace : Errc::kUnavailable,

@@ -42,9 +42,14 @@ std::uint64_t Contacts::next_departure() {
 
 bool Contacts::may_return(NodeId node) const { return ring_.placement.hosts().contains(node) && !ring_.bans.has(node); }
 
-bool Contacts::may_be_kept() const {
-  return run_.config.reclaim_after_ms != 0 && ring_.placement.head().has_files_everywhere() &&
-         ring_.placement.reading().has_files_everywhere();
+bool Contacts::may_be_kept() {
+  if (run_.config.reclaim_after_ms == 0) return false;
+  const auto& placement = ring_.placement;
+  if (has_large_files_ || (!placement.head().splits_on_ring() && !placement.reading().splits_on_ring())) return true;
+  Bytes of_files;  // the keys of references begin with the volume
+  append_be32(of_files, static_cast<std::uint32_t>(kVolumeHome));
+  has_large_files_ = !disk_.store.tree_refs(of_files, {}, 1).value_or(TreeRefPage()).refs.empty();
+  return has_large_files_;
 }
 
 /// `has_past`: members may have learned of anything here. `clock` is above what they have sent so far.
@@ -59,7 +64,7 @@ void Contacts::begin(Hlc clock, bool has_past) {
 /// Keeps all that the member may have come to need since its last inventory here. The laptops of a large cluster leave
 /// that to the near hosts: one of them has always missed a member, and would keep the others from freeing anything.
 void Contacts::keep_all_for(NodeId node, Hlc clock) {
-  if (ring_.roams() && ring_.placement.head().splits_rows() && !run_.bug(PlantedBug::kKeepAllOnLaptops)) return;
+  if (ring_.roams() && ring_.placement.head().is_large() && !run_.bug(PlantedBug::kKeepAllOnLaptops)) return;
   const auto listed_at = listed_at_[node];
   auto sent_from = earlier_by(listed_at, run_.config.reclaim_after_ms);
   auto& contact = book_.members[node];

@@ -12,8 +12,8 @@
 // Each node keeps such a record of each member that it has met. If another member has taken a later inventory, this
 // node leaves the absent one to it: that member names the trees in its own inventories.
 //
-// There is no record unless each host keeps all rows: an owner of blocks would not learn of their versions.
-// Blocks are then erased only while all members answer.
+// A fixed list of more hosts than copies begins its records with the first large file. It may serve only keys on a
+// thousand hosts, and each inventory would then name them all.
 //
 // Threading: none.
 #pragma once
@@ -63,11 +63,12 @@ class Contacts : Uses<Run, const Ring, OwnDisk, Effects> {
   };
   std::uint64_t next_departure();
   bool may_return(NodeId node) const;
-  bool may_be_kept() const;
+  bool may_be_kept();
   void begin(Hlc clock, bool has_past);
   void save(std::uint64_t origin, Batch batch = {});
 
   ContactBook book_;
+  bool has_large_files_ = false;  // this start has met a reference to one
   std::map<NodeId, Heard> heard_;
   std::map<NodeId, std::uint64_t> listed_at_;  // Contact::listed_at of this start; it outlives the record
 };

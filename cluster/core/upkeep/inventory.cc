@@ -109,7 +109,7 @@ Result<Inventory::OwnPage> Inventory::read_own(NodeId node, const Walk& walk, co
         out.live_trees.insert({ref.row.volume, std::move(ref.tree)});
       } else if (ref.named_by == node || (ref.kept_for == node && ref.unused_since < walk.began_at)) {
         out.kept.push_back(std::move(ref));
-      } else if (ref.named_by == ref.kept_for && ring_.placement.head().splits_rows()) {
+      } else if (ref.named_by == ref.kept_for && ring_.placement.head().is_large()) {
         std::ranges::copy(contacts_.keepers_of(ref), std::back_inserter(out.keepers[{ref.row.volume, ref.tree}]));
       }
     }
@@ -175,7 +175,7 @@ void Inventory::list_needs(const Message& message, const ListNeeds& question) {
   ListNeedsReply reply{.contacts = contacts_.clocks(), .is_short = !files.is_all()};
   std::size_t listed = 0;
   const auto& layout = ring_.placement.head();
-  const bool tells_of_others = !layout.splits_rows() || !layout.roams(message.from);
+  const bool tells_of_others = !layout.is_large() || !layout.roams(message.from);
   for (const auto& ref : page->refs) {
     if (reply.needs.size() >= kMostNeeds / 2) break;
     ++listed;

@@ -18,7 +18,7 @@
 // A host without room for all of the history follows the trees beyond its room last, and sheds the blocks that only
 // these lead to (shedding.h).
 //
-// A cluster that keeps no record of contacts cannot tell what an absent member needs. There, passes run only while all
+// A host that keeps no record of contacts yet cannot tell what an absent member needs. Passes then run only while all
 // members are in reach, and only on the first owner and on hosts that are short of room. Such a host compares no blocks
 // (room.h), so the first owner may never learn of its blocks.
 //

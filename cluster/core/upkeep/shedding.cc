@@ -28,7 +28,7 @@ bool Shedding::is_beyond_room(const TreeRef& ref) const {
 
 std::optional<bool> Shedding::is_in_use(const BlockKey& key) {
   if (key.volume != kVolumeHome) return true;
-  if (!ring_.placement.reading().has_files_everywhere() || disk_.dots.lacks_any()) return std::nullopt;
+  if (disk_.dots.lacks_any()) return std::nullopt;
   const BlockKey span{key.volume, key.file_id, key.span, {}};
   if (in_use_.round != run_.round() || in_use_.span != span)
     in_use_ = {run_.round(), span, blocks_in_use(disk_.store, span)};

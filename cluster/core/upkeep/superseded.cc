@@ -50,7 +50,7 @@ bool SupersededBlocks::has(const BlockKey& key, std::uint64_t put_at) {
   constexpr std::int64_t kMostVerdictMs = 2000;  // other references than those of rows change unnoticed
   const auto young_ms = run_.config.reclaim_after_ms;
   if (key.volume != kVolumeHome || young_ms == 0 || put_at == 0 || disk_.dots.lacks_any() ||
-      !ring_.placement.reading().has_files_everywhere() || (!ring_.roams() && put_at + young_ms <= disk_.age_ms()))
+      (!ring_.roams() && put_at + young_ms <= disk_.age_ms()))
     return false;
   const BlockKey span{key.volume, key.file_id, key.span, {}};
   if (verdicts_.size() > kMostVerdicts) verdicts_.clear();

@@ -25,7 +25,9 @@ Result<void> check_has_all_names(const OfflineStore& store, const std::string& p
   if (meta->layouts.base.id.number == 0) return {};
   const cluster::Layout layout(meta->layouts.base);
   for (std::uint16_t partition = 0; partition < kPartitions; ++partition) {
-    if (layout.keeps(meta->node, ItemKind::kRow, file_shard(partition))) continue;
+    if (meta->all_files_since_ms ? layout.keeps(meta->node, ItemKind::kRow, file_shard(partition))
+                                 : layout.had_files(meta->node, partition))
+      continue;
     return doubt("its host was still joining, had left, or stored only a part of a large cluster");
   }
   return {};

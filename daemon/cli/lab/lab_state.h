@@ -56,8 +56,8 @@ class LabState {
   int metrics_port = 0;         // of the first host; the others follow. 0: none
   int http_port = 0;            // the same
   std::string cluster_id;
-  /// The configuration lists the hosts. With more hosts than copies, or roaming ones, it does not: each host is to keep
-  /// all rows, which is for clusters by invitation alone. Labs of earlier releases always list them.
+  /// The configuration lists the hosts. With more hosts than copies, or roaming ones, it does not: such a lab is to
+  /// work as a cluster that `kinfs init` has made. Labs of earlier releases always list them.
   bool lists_hosts = true;
   std::vector<LabHost> hosts;
   std::set<std::string> cut;  // hosts that are cut off from all others

@@ -192,11 +192,6 @@ void print_members(std::FILE* out, const Status& s, const std::string& self) {
                self);
   } else if (!cluster.is_member) {
     fmt::print(out, "members           {} is no longer a member, and serves no files\n", self);
-  } else if (!cluster.has_all_names && s.tasks.empty()) {
-    fmt::print(out, "names             {} has only its share of the names, so it cannot work while it is cut off; {}\n",
-               self,
-               cluster.by_invitation ? "the rest comes once the first near host is up"
-                                     : "a cluster that `kinfs init` has made can");
   }
   if (const auto words = size_limit_words(s.hosts.size()); !words.empty())
     fmt::print(out, "members           {}\n", words);

@@ -99,7 +99,7 @@ bool Census::has_by_word(const Witness& witness, const Question& question) const
     if (is_row ? own_.store.has_hint(target, subject.row) : own_.store.has_hint(target, question.wanted.part.key()))
       return false;
   }
-  return witness.host.roams || (is_file_shard(question.shard) && own_.node.keeps_all_files()) ||
+  return witness.host.roams || (is_file_shard(question.shard) && own_.node.has_all_names()) ||
          is_owner(own_.node, witness.node, question.shard);
 }
 

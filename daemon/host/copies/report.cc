@@ -71,8 +71,7 @@ void CopyService::report_others(Status& status) const {
       status.problems.push_back(not_counted_on(name, word.has_failed));
     }
     copies.at_least |= missing != 0 && word.missing_files > missing;
-    // A host with all rows counts the missing files itself.
-    const auto lacked = word.lacked_files + (missing == 0 && !parts_.node.keeps_all_files() ? word.missing_files : 0);
+    const auto lacked = word.lacked_files;
     if (lacked == 0 || !shares_news_with(parts_.node, id)) continue;
     const bool is_full =
         std::ranges::any_of(status.hosts, [&](const auto& one) { return one.name == name && one.full; });

@@ -79,8 +79,7 @@ void CopyWatch::look_at_duty() {
   const std::pair layout(node.layout(), node.layouts().changing());
   if (std::exchange(layout_, layout) == layout) return;
   roams_ = node.roams(node.self());
-  asks_always_ = !layout.second && !node.keeps_all_files();
-  Bytes owned = asks_always_ ? std::to_string(layout.first.hash) : Bytes();
+  Bytes owned;
   for (Shard p = 0; p < kPartitions; ++p) owned += std::ranges::count(node.owners(p), node.self()) != 0 ? 'y' : 'n';
   const auto duty = read_be64(bytes_view(md5(owned)));
   if (std::exchange(duty_, duty) != duty) {
@@ -99,15 +98,9 @@ void CopyWatch::look_at_duty() {
 void CopyWatch::look_at_words() {
   if (std::exchange(words_seen_, words_.changes()) == words_.changes()) return;
   std::set<FilePart> told;
-  std::uint64_t runs = 0;
-  for (const auto& [node, other] : words_.others()) {
-    told.insert(other.word.missing.begin(), other.word.missing.end());
-    runs += other.word.run;
-    if (asks_always_) std::ranges::for_each(other.word.damaged, std::bind_front(&CopyWatch::suspect, this));
-  }
+  for (const auto& [node, other] : words_.others()) told.insert(other.word.missing.begin(), other.word.missing.end());
   for (const auto& root : told) told_.contains(root) ? changed(root.file_id) : suspect(root.file_id);
   told_ = std::move(told);
-  if (std::exchange(runs_seen_, runs) != runs && asks_always_) due_.add_all();  // that host may have a new disk
   add_findings_to(due_);
   backoff_ms_ = 0;
 }
@@ -189,7 +182,7 @@ void CopyWatch::end_census() {
     const auto& copies = *next++;
     const auto& tree = *one.file.version.tree;
     one.span = copies.missing_span;
-    one.is_told = !copies.is_lacked_here && !asks_always_ && !has_seen_trouble(tree.file_id);
+    one.is_told = !copies.is_lacked_here && !has_seen_trouble(tree.file_id);
     if (copies.found != 0) {
       if (!copies.is_lacked_here) continue;
       own_.node.miss_blocks(tree.file_id, one.file.size);
@@ -206,7 +199,7 @@ void CopyWatch::end_census() {
 }
 
 CopyWatch::Verdict CopyWatch::verdict_on_missing(const Bytes& key, const Finding& found, FilePaths& paths) const {
-  const bool has_all_names = index_.is_built() && own_.node.keeps_all_files();
+  const bool has_all_names = index_.is_built() && own_.node.has_all_names();
   if (has_all_names && !paths.of(found.file) && own_.node.incomplete() == 0) return Verdict::kUndecided;
   const auto before = findings_.find(key);
   bool was_lost = before != findings_.end() && before->second.verdict == Verdict::kLost;

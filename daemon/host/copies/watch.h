@@ -3,7 +3,6 @@
 // The watch goes from the references (cluster/core/upkeep/tree_refs.h) down to the blocks that this host owns. It asks
 // other hosts about a file only if one of these is missing. That finds each lost file, since a block that is nowhere is
 // missing at its owners. Other hosts learn of the file from the owners' words (words.h), and then count it themselves.
-// Where hosts have only their share of the rows, an owner may not know the file, so hosts ask about all that they know.
 //
 // A *pass* looks at the files that have changed. It looks at all files after a start without a checkpoint, and when the
 // host owns other partitions than before. A roaming host owns none, so it looks only at suspected files.
@@ -106,8 +105,8 @@ class CopyWatch {
 
   std::optional<std::pair<LayoutId, bool>> layout_;  // the head, and whether it is changing
   std::uint64_t duty_;                               // see WatchState
-  bool roams_ = false, asks_always_ = false;
-  std::uint64_t words_seen_ = 0, runs_seen_ = 0;
+  bool roams_ = false;
+  std::uint64_t words_seen_ = 0;
   std::set<FilePart> told_;     // the roots that other hosts miss
   std::set<Bytes> unreadable_;  // the ids in Node::lost_parts()
 };

@@ -94,8 +94,10 @@ Task<Result<std::vector<Adoption>>> HistoryHandover::offer_to(Heir* heir, const 
   AdoptRequest abridged{.offers = *offers, .days = days}, whole{.days = days};
   for (auto& one : abridged.offers) one.record.abridge();
   const auto own_ns = host_.history().table().sums().known_since_ns;
-  if (is_last && own_ns != 0 && host_.node().keeps_all_files())
-    abridged.known_since_ns = std::max(own_ns, heir->known_since_ns);
+  if (is_last && own_ns != 0 && host_.node().has_all_names()) {
+    const auto of_all_ns = host_.node().all_files_since_ms().value_or(0) * 1'000'000;
+    abridged.known_since_ns = std::max({own_ns, of_all_ns, heir->known_since_ns});
+  }
   auto asking = ask(heir, std::move(abridged));
   auto out = co_await asking;
   if (!out) co_return out;

@@ -21,22 +21,19 @@ bool is_much_the_same(const PastRoom& a, const PastRoom& b) {
 
 }  // namespace
 
-bool PastPeers::set(const std::vector<PastPeer>& peers, bool is_near) {
+void PastPeers::set(const std::vector<PastPeer>& peers, bool is_near) {
   is_near_ = is_near;
   auto before = std::exchange(others_, {});
-  bool has_news = false;
   for (const auto& peer : peers) {
     auto& other = others_[peer.id] = std::move(before[peer.id]);
     if (peer.is_up && !other.peer.is_up) {
       other.told.reset();
       other.silent_until_ms = 0;
-      has_news = true;
     }
     if (peer.heard_ms != other.peer.heard_ms && is_near && peer.is_near) other.silent_until_ms = 0;
     other.has_answered &= !peer.is_up;
     other.peer = peer;
   }
-  return has_news;
 }
 
 std::vector<std::string> PastPeers::names() const {

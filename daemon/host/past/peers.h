@@ -26,8 +26,8 @@ class PastPeers {
   static constexpr std::int64_t kAnswerMs = 2 * kRepeatMs;  // less than a mount waits
   explicit PastPeers(PeerCalls& calls) : calls_(calls) {}
 
-  /// Sets all other members, and whether this host is near. Returns whether one has come back.
-  bool set(const std::vector<PastPeer>& peers, bool is_near);
+  /// Sets all other members, and whether this host is near.
+  void set(const std::vector<PastPeer>& peers, bool is_near);
   std::vector<std::string> names() const;
   /// Calls `reply` once, perhaps at once. A host that is away gives kUnavailable. Between near hosts, one that sends
   /// other messages but no answer gives kTimeout.

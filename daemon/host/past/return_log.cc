@@ -61,15 +61,13 @@ void ReturnLog::add_to(Batch& batch) {
 Task<Result<bool>> ReturnLog::compare(const Bytes& file, const PastEntries& notes,
                                       std::vector<fs::RowChange>* changes) {
   const RowKey key{kVolumeHome, fs::kReturnsPartition, file};
-  // Such a host reads its own replica when it is cut off.
-  const bool needs_own = keeps_all_files_();
+  // A host reads its own replica when it is cut off.
   auto known = fs::returns_in(store_.get(key).value_or(Row{}));
-  if (needs_own && !add_notes(notes, &known)) co_return true;
+  if (!add_notes(notes, &known)) co_return true;
   auto got = co_await client_.get(key.volume, key.partition_key, file);
   if (!got) co_return pass(std::move(got));
-  if (got->degraded && !needs_own) co_return fail(Errc::kUnavailable, "too few owners of the returns answer");
   known = fs::returns_in(got->row);
-  if (!add_notes(notes, &known)) co_return !needs_own;
+  if (!add_notes(notes, &known)) co_return false;
   const auto clock = std::max(client_.next_hlc(), Hlc{got->row.latest().value + 1});
   auto& put = changes->emplace_back().put;
   put.sort_key = file;

@@ -21,13 +21,9 @@ Result<fs::Returns> waiting_returns(const Store& store, const fs::FileId& file);
 class ReturnLog : public Service {
  public:
   using ReapedUntil = std::function<Hlc(const RowKey& key, NodeId writer)>;
-  /// All references must outlive it. For both functions see Node.
-  ReturnLog(Store& store, Client& client, fs::Env& env, std::function<bool()> keeps_all_files, ReapedUntil reaped_until)
-      : store_(store),
-        client_(client),
-        env_(env),
-        keeps_all_files_(std::move(keeps_all_files)),
-        reaped_until_(std::move(reaped_until)) {}
+  /// All references must outlive it. For `reaped_until` see Node.
+  ReturnLog(Store& store, Client& client, fs::Env& env, ReapedUntil reaped_until)
+      : store_(store), client_(client), env_(env), reaped_until_(std::move(reaped_until)) {}
 
   void saving(const Batch& /*batch*/) override { unsaved_.clear(); }
   void changing(const RowKey& key, const Row& before, const Row& after) override;
@@ -45,7 +41,6 @@ class ReturnLog : public Service {
   Store& store_;
   Client& client_;
   fs::Env& env_;
-  const std::function<bool()> keeps_all_files_;
   const ReapedUntil reaped_until_;
   fs::Returns unsaved_;
   Bytes next_;               // the key at which the present pass goes on; empty between passes

@@ -72,7 +72,7 @@ Result<Bytes> PastService::answer(const fs::PastQuestion& question) {
   for (const auto& order : question.orders) history_.learn_order(fs::pack(order));
   switch (question.verb) {
     case fs::PastHostsCall::kVerb:
-      if (question.is_for_rows && node_.keeps_all_files()) return fs::PastHostsCall::encode_response({});
+      if (question.is_for_rows && node_.has_all_names()) return fs::PastHostsCall::encode_response({});
       look_at_others();
       return fs::PastHostsCall::encode_response(peers_.names());
     case fs::PastListCall::kVerb:
@@ -133,16 +133,23 @@ Result<fs::HistoryState> PastService::state(const fs::PastQuestion& question) {
   return out;
 }
 
+/// Under an earlier release, a host may have seen only the changes of the directories that it owns.
+std::int64_t PastService::known_since_ns(const fs::DirectoryId& id) const {
+  const auto known_ns = history_.table().sums().known_since_ns;
+  const auto owners = node_.owners(shard_of(kVolumeHome, fs::partition_key(id)));
+  if (known_ns == 0 || std::ranges::count(owners, node_.self()) != 0) return known_ns;
+  const auto since_ms = node_.all_files_since_ms();
+  return since_ms ? std::max(known_ns, *since_ms * 1'000'000) : 0;
+}
+
 Result<std::vector<fs::PastVersion>> PastService::list(const fs::PastQuestion& question) {
   auto page = history_.versions(question.place, question.stamp + 1, kPastPage);
   if (!page) return pass(std::move(page));
   for (auto& record : *page) record.abridge();
-  const auto known_ns = history_.table().sums().known_since_ns;
+  const auto known_ns = known_since_ns(question.place.first);
   const bool is_first = question.place.second.empty() && question.stamp == 0;
   if ((!page->empty() && !is_first) || known_ns == 0) return page;
-  // A host that keeps only its share of the rows sees only the changes of some directories.
   const auto own = store_.scan(kVolumeHome, fs::partition_key(question.place.first), {}, {.rows = 1});
-  if (!node_.keeps_all_files() && (!own || own->rows.empty())) return page;
   // Only the last page may promise that the reader has all records.
   fs::PastVersion bound{
       .fate = fs::Fate::kBound, .went_ns = page->empty() ? known_ns : fs::kNeverNs, .witness = node_.self()};
@@ -162,19 +169,6 @@ std::vector<fs::DirectoryName> PastService::way_to(const fs::DirectoryId& id) co
   std::vector<fs::DirectoryName> out(1, {{way.top, ""}});
   for (const auto& folder : way.folders) out.push_back({folder});
   return out;
-}
-
-/// In a large cluster, a host that was away may own none of these rows.
-Task<Result<Bytes>> PastService::fetch_orders() {
-  for (Bytes from;;) {
-    auto scanning = client_.scan(kVolumeHome, fs::kForgottenPartition, from, {});
-    auto page = co_await scanning;
-    if (!page) co_return pass(std::move(page));
-    for (const auto& row : page->rows) history_.learn_order(row.first);
-    if (page->complete || page->rows.empty()) break;
-    from = page->rows.back().first + '\0';
-  }
-  co_return history_.obey_orders().map([] { return Bytes(); });
 }
 
 /// `kinfs forget` cannot know of a snapshot from the other side of a cut.
@@ -226,7 +220,7 @@ std::set<NodeId> PastService::look_at_members() {
     members.push_back({id, peer.member.name, is_up, !node_.roams(id), peer.full, peer.last_heard_ms});
     if (!is_up) absent.insert(id);
   }
-  may_lack_orders_ |= peers_.set(members, !node_.roams(node_.self())) && !node_.keeps_all_files();
+  peers_.set(members, !node_.roams(node_.self()));
   auto near = peers_.near_hosts();
   History::Terms terms{{node_.self(), term()}};
   for (const auto& one : near) terms[one.id] = one.room.term;
@@ -274,8 +268,6 @@ void PastService::tick() {
   pass_on_released(history_, node_);
   pass_on_duty();
   history_.update_mass_changes(std::bind_front(&PastService::way_to, this), env_.wall_ns());
-  if (std::exchange(may_lack_orders_, false))
-    spawn(fetch_orders(), [this](const Result<Bytes>& done) { may_lack_orders_ |= !done; });
   if (history_.to_sweep().empty() || now_ms < next_sweep_ms_) return;
   next_sweep_ms_ = INT64_MAX;
   spawn(sweep_snapshots(),

@@ -33,8 +33,9 @@ class PastService : public Service {
   void serve(const Call& call, const fs::PastQuestion& question, const Respond<fs::AnyPastCall>& respond);
   Result<Bytes> answer_peer(const Call& call, const fs::PastQuestion& question);
   Result<Bytes> answer(const fs::PastQuestion& question);
-  Task<Result<Bytes>> fetch_orders();
   Task<Result<Unit>> sweep_snapshots();
+  /// Returns the bound of this history for one directory (PastSums::known_since_ns); 0: it has none.
+  std::int64_t known_since_ns(const fs::DirectoryId& id) const;
   Result<std::vector<fs::PastVersion>> list(const fs::PastQuestion& question);
   Result<std::vector<std::vector<fs::DirectoryName>>> removals();
   Result<fs::PastVersion> read(const fs::PastQuestion& question);
@@ -59,7 +60,6 @@ class PastService : public Service {
   std::optional<LayoutId> layout_;  // that the history knows
   std::int64_t next_ms_ = 0, next_sweep_ms_ = 0;
   bool is_trimming_ = false;
-  bool may_lack_orders_ = false;
 };
 
 }  // namespace kinfs::daemon

@@ -14,7 +14,6 @@ constexpr std::size_t kMostWaitingEnds = 100'000;
 constexpr std::size_t kEndLookupsAtOnce = 512;
 constexpr std::int64_t kOthersEndDelayMs = 2000;  // the host that has made the change goes first
 constexpr std::int64_t kEndsRetryMs = 10'000;
-constexpr int kMostTriesOfEnd = 4;
 
 fs::Entry entry_of_end(const fs::PastVersion& record) {
   if (record.name.empty()) return {};
@@ -56,11 +55,6 @@ std::optional<fs::PastVersion> as_end(fs::PastVersion record) {
   return record;
 }
 
-bool may_need_trace(const fs::PastVersion& record) {
-  if (record.fate == fs::Fate::kReplaced) return false;  // saves are many, and hardly ever news
-  return fs::facts_of(record.version).placed != Hlc{} || fs::is_pointer(record.version);
-}
-
 /// Whether `record` adds anything to the records and ends that a snapshot has of its row.
 bool is_news_to_snapshot(const fs::DirectoryId& directory, const fs::PastVersion& record,
                          const std::vector<fs::PastVersion>& known) {
@@ -95,9 +89,8 @@ bool is_removed_head(const Row& row) { return std::ranges::any_of(row.versions, 
 
 }  // namespace
 
-SnapshotCare::SnapshotCare(History& history, Store& store, Client& client, fs::Env& env,
-                           std::function<bool()> keeps_all_files)
-    : history_(history), store_(store), client_(client), env_(env), keeps_all_files_(std::move(keeps_all_files)) {
+SnapshotCare::SnapshotCare(History& history, Store& store, Client& client, fs::Env& env)
+    : history_(history), store_(store), client_(client), env_(env) {
   for (Bytes from;;) {
     const auto page = store.scan(kVolumeHome, fs::kSnapshotsPartition, from, {}).value_or(RowPage{});
     for (const auto& [key, row] : page.rows) note_head(key, row);
@@ -112,14 +105,10 @@ void SnapshotCare::note_head(const Bytes& key, const Row& row) {
   if (row.is_live() && !is_removed_head(row)) keys_.insert(key);
 }
 
-/// Ends are due in batches if each turn of work() must ask other hosts for the list of snapshots.
-std::int64_t SnapshotCare::due_ms_of(bool is_own) const {
-  const auto due_ms = env_.mono_ms() + (is_own ? 0 : kOthersEndDelayMs);
-  return keeps_all_files_() ? due_ms : (due_ms / 1000 + 1) * 1000;
-}
+std::int64_t SnapshotCare::due_ms_of(bool is_own) const { return env_.mono_ms() + (is_own ? 0 : kOthersEndDelayMs); }
 
 void SnapshotCare::changing(const RowKey& key, const Row& before, const Row& after) {
-  if (!takes_ends()) return;
+  if (keys_.empty()) return;
   const auto directory = fs::directory_of(key.partition_key);
   const std::string name(fs::name_of(key.sort_key));
   if (!directory) return;
@@ -157,49 +146,21 @@ void SnapshotCare::saved(const Batch& batch) {
 }
 
 bool SnapshotCare::take_dropped(const fs::DirectoryId& directory, const fs::PastVersion& record) {
-  if (!takes_ends()) return true;
+  if (keys_.empty()) return true;
   if (ends_.size() >= kMostWaitingEnds / 2) return retry_ms_ != 0;  // a full disk may need the history's room first
   if (auto end = as_end(record)) ends_.push_back({directory, std::move(*end), due_ms_of(/*is_own=*/true)});
   return true;
 }
 
-Task<Result<std::set<Bytes>>> SnapshotCare::all_keys() {
-  if (keeps_all_files_()) co_return keys_;
-  const Bytes heads = fs::kSnapshotsPartition;
-  const ScanLimit usual;
-  std::set<Bytes> out;
-  for (Bytes from;;) {
-    auto page = co_await scan(heads, from, usual.rows);
-    if (!page) co_return pass(std::move(page));
-    for (const auto& [key, row] : page->rows) {
-      if (row.is_live() && !is_removed_head(row)) out.insert(key);
-    }
-    if (page->complete || page->rows.empty()) co_return out;
-    from = page->rows.back().first + '\0';
-  }
-}
-
-Task<Result<RowPage>> SnapshotCare::scan(const Bytes& partition, const Bytes& from, std::size_t rows) {
-  const ScanLimit limit{.rows = rows};
-  if (keeps_all_files_()) co_return store_.scan(kVolumeHome, partition, from, limit);
-  auto page = co_await client_.scan(kVolumeHome, partition, from, limit);
-  if (!page) co_return pass(std::move(page));
-  if (page->degraded) co_return fail(Errc::kUnavailable, "too few owners of a snapshot answer");
-  RowPage out;
-  out.rows = std::move(page->rows);
-  out.complete = page->complete;
-  co_return out;
-}
-
-Task<Result<std::vector<fs::PastVersion>>> SnapshotCare::known_at(const Bytes& key, const fs::NamePlace& place,
-                                                                  const fs::Snapshots::Ends& unput) {
+Result<std::vector<fs::PastVersion>> SnapshotCare::known_at(const Bytes& key, const fs::NamePlace& place,
+                                                            const fs::Snapshots::Ends& unput) const {
   std::vector<fs::PastVersion> out;
   const auto prefix = fs::prefix_in_snapshot(place);
   const std::array partitions{key, fs::ends_of(key)};
   for (const auto& partition : partitions) {
     for (auto from = prefix; from.starts_with(prefix);) {
-      auto page = co_await scan(partition, from, out.size() + 1);
-      if (!page) co_return pass(std::move(page));
+      auto page = store_.scan(kVolumeHome, partition, from, {.rows = out.size() + 1});
+      if (!page) return pass(std::move(page));
       for (const auto& [at, row] : page->rows) {
         if (auto found = at.starts_with(prefix) ? fs::record_in_snapshot(at, row) : std::nullopt)
           out.push_back(std::move(found->second));
@@ -208,40 +169,29 @@ Task<Result<std::vector<fs::PastVersion>>> SnapshotCare::known_at(const Bytes& k
     }
   }
   for (auto it = unput.lower_bound(place); it != unput.end() && it->first == place; ++it) out.push_back(it->second);
-  co_return out;
+  return out;
 }
 
-Task<Result<Unit>> SnapshotCare::choose(const Bytes& key, const End& end, fs::Snapshots::Ends* unput) {
+Result<void> SnapshotCare::choose(const Bytes& key, const End& end, fs::Snapshots::Ends* unput) const {
   const auto& record = end.record;
   const fs::NamePlace place{end.directory, record.name};
-  auto known = co_await known_at(key, place, *unput);
-  if (!known) co_return pass(std::move(known));
-  if (!is_news_to_snapshot(end.directory, record, *known)) co_return Unit{};
+  auto known = known_at(key, place, *unput);
+  if (!known) return pass(std::move(known));
+  if (!is_news_to_snapshot(end.directory, record, *known)) return {};
   if (const auto id = entry_of_end(record).body) {
     const fs::NamePlace body{*id, fs::kBodyName};
-    known = co_await known_at(key, body, *unput);
-    if (!known) co_return pass(std::move(known));
-    if (known->empty()) co_return Unit{};
+    known = known_at(key, body, *unput);
+    if (!known) return pass(std::move(known));
+    if (known->empty()) return {};
   }
   unput->emplace(place, record);
-  if (record.fate != fs::Fate::kMoved || record.from.second.empty()) co_return Unit{};
+  if (record.fate != fs::Fate::kMoved || record.from.second.empty()) return {};
   auto trace = record;
   trace.name = record.from.second;
   trace.fate = fs::Fate::kTrace;
   trace.from = place;
   unput->emplace(record.from, std::move(trace));
-  co_return Unit{};
-}
-
-void SnapshotCare::finish(std::size_t count, bool may_lack_traces) {
-  for (; count > 0; --count) {
-    auto end = std::move(ends_.front());
-    ends_.pop_front();
-    if (may_lack_traces && ++end.tries < kMostTriesOfEnd && may_need_trace(end.record)) {
-      end.due_ms = due_ms_of(/*is_own=*/false);
-      ends_.push_back(std::move(end));
-    }
-  }
+  return {};
 }
 
 Task<Result<Unit>> SnapshotCare::work() {
@@ -251,21 +201,20 @@ Task<Result<Unit>> SnapshotCare::work() {
     if (!done) strayed_.insert(key);
     co_return done;
   }
-  auto keys = co_await all_keys();
-  if (!keys) co_return pass(std::move(keys));
+  const auto keys = keys_;  // they may change during a put
   std::size_t count = 0;
-  while (count < ends_.size() && count * keys->size() < kEndLookupsAtOnce && ends_[count].due_ms <= env_.mono_ms())
+  while (count < ends_.size() && count * keys.size() < kEndLookupsAtOnce && ends_[count].due_ms <= env_.mono_ms())
     ++count;
-  for (const auto& key : *keys) {
+  for (const auto& key : keys) {
     fs::Snapshots::Ends chosen;
     for (std::size_t i = 0; i < count; ++i) {
-      auto looked = co_await choose(key, ends_[i], &chosen);
-      if (!looked) co_return looked;
+      auto looked = choose(key, ends_[i], &chosen);
+      if (!looked) co_return pass(std::move(looked));
     }
     auto done = co_await snapshots_.put_ends(key, chosen);
     if (!done) co_return done;
   }
-  finish(count, !keys->empty() && !keeps_all_files_());
+  ends_.erase(ends_.begin(), ends_.begin() + static_cast<std::ptrdiff_t>(count));
   co_return Unit{};
 }
 

@@ -5,8 +5,6 @@
 // later. So each host puts the ends that it finds missing, and looks once more when its history drops the record.
 // Without its end, a file is shown to its owner alone.
 //
-// Where hosts keep only shares of the rows, the owners of a directory read the snapshots from other hosts.
-//
 // Threading: the thread of the node.
 #pragma once
 
@@ -20,8 +18,8 @@ namespace kinfs::daemon {
 
 class SnapshotCare : public Service {
  public:
-  /// All references must outlive it. For `keeps_all_files` see Node.
-  SnapshotCare(History& history, Store& store, Client& client, fs::Env& env, std::function<bool()> keeps_all_files);
+  /// All references must outlive it.
+  SnapshotCare(History& history, Store& store, Client& client, fs::Env& env);
   ~SnapshotCare() override { history_.before_drop(nullptr); }
 
   void saving(const Batch& /*batch*/) override { unsaved_.clear(); }
@@ -35,29 +33,22 @@ class SnapshotCare : public Service {
     fs::DirectoryId directory{};
     fs::PastVersion record;
     std::int64_t due_ms = 0;
-    int tries = 0;
   };
-  bool takes_ends() const { return !keys_.empty() || !keeps_all_files_(); }
   bool is_due() const;
   void note_head(const Bytes& key, const Row& row);
   bool take_dropped(const fs::DirectoryId& directory, const fs::PastVersion& record);
   std::int64_t due_ms_of(bool is_own) const;
-  Task<Result<std::set<Bytes>>> all_keys();
-  Task<Result<RowPage>> scan(const Bytes& partition, const Bytes& from, std::size_t rows);
   /// Returns the records and ends that a snapshot has of one row, with those of `unput`.
-  Task<Result<std::vector<fs::PastVersion>>> known_at(const Bytes& key, const fs::NamePlace& place,
-                                                      const fs::Snapshots::Ends& unput);
+  Result<std::vector<fs::PastVersion>> known_at(const Bytes& key, const fs::NamePlace& place,
+                                                const fs::Snapshots::Ends& unput) const;
   /// Adds `end` to `unput` if it tells the snapshot something new about one of its files.
-  Task<Result<Unit>> choose(const Bytes& key, const End& end, fs::Snapshots::Ends* unput);
-  /// Takes the first ends off the queue. Those of moved files come again if other hosts have to put their traces.
-  void finish(std::size_t count, bool may_lack_traces);
+  Result<void> choose(const Bytes& key, const End& end, fs::Snapshots::Ends* unput) const;
   Task<Result<Unit>> work();
 
   History& history_;
   Store& store_;
   Client& client_;
   fs::Env& env_;
-  const std::function<bool()> keeps_all_files_;
   fs::Snapshots snapshots_{client_, env_};
   std::set<Bytes> keys_;     // of the snapshots whose heads are here
   std::set<Bytes> strayed_;  // of removed ones that have got rows

@@ -67,28 +67,13 @@ void report_backups(const std::vector<std::pair<Bytes, Row>>& rows, std::int64_t
   }
 }
 
-bool BackupWatch::has_only_its_share() const {
-  const auto& node = access_.node();
-  return node.knows_members() && node.layouts().is_member(node.self()) && !node.layouts().changing() &&
-         !node.keeps_all_files();
-}
-
-void BackupWatch::tick() {
-  if (env_.mono_ms() < fetch_ms_) return;
-  fetch_ms_ = env_.mono_ms() + kFetchEveryMs;
-  if (!has_only_its_share()) return fetched_.clear();
-  spawn(client_.scan(kVolumeHome, kBackupsPartition, {}, {}), [this](Result<ScanResult> page) {
-    if (page && !page->degraded) fetched_ = std::move(page->rows);
-  });
-}
-
 void BackupWatch::report(Status& status) const {
   const auto here = access_.store().scan(kVolumeHome, kBackupsPartition, {}, {});
   if (!here) {
     return status.add_own(Problem::Kind::kCannotTell, "cannot read the records of backups",
                           "run `kinfs scrub`, and check the disk");
   }
-  report_backups(here->rows.empty() ? fetched_ : here->rows, env_.wall_ns() / 1'000'000, status);
+  report_backups(here->rows, env_.wall_ns() / 1'000'000, status);
 }
 
 }  // namespace kinfs::daemon

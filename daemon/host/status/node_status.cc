@@ -245,7 +245,7 @@ Status node_status(const cluster::Node& node, const std::string& name, const Sto
   out.cluster = {.knows_members = knows,
                  .is_member = knows && node.layouts().is_member(node.self()),
                  .is_excused = knows && node.is_excused(),
-                 .has_all_names = node.keeps_all_files(),
+                 .has_all_names = node.has_all_names(),
                  .has_left = node.has_left()};
   if (knows) out.ring = ring_of(node);
   out.stolen = stolen_of(node);

@@ -28,7 +28,7 @@ bool ConflictCare::has_all_rows() const {
   const auto& node = access_.node();
   if (!node.knows_members() || node.incomplete() != 0) return false;
   if (node.roams(node.self())) return node.has_first_copy();
-  return node.keeps_all_files();
+  return node.has_all_names();
 }
 
 std::vector<Command> ConflictCare::commands() {

@@ -37,7 +37,7 @@ class WaitingRows : public Service, public cluster::WaitingRule {
     std::vector<fs::RowId> names = {};
     std::set<fs::RowId> left = {};  // its earlier names in other parents
   };
-  bool knows_all_folders() const { return index_.is_built() && !index_.has_gaps() && node_.keeps_all_files(); }
+  bool knows_all_folders() const { return index_.is_built() && !index_.has_gaps(); }
   const Folder& folder(const fs::DirectoryId& id);
   void forget(const fs::DirectoryId& id) { changes_ += folders_.erase(id); }
   /// Returns these folders, and all known ones above them.

@@ -69,6 +69,7 @@ TEST(RecordCodec, WhatIsGoneAndFloorsComeBack) {
   EXPECT_EQ(decode_row(encode_row(row)).error().code, Errc::kCorrupt);
   auto meta = kMeta;
   meta.horizon = Hlc{7};
+  meta.all_files_since_ms = 0;
   meta.floors.assign(kPartitions, Hlc{});
   meta.floors[5] = Hlc{9};
   EXPECT_EQ(decode_meta(encode_meta(meta)), meta);

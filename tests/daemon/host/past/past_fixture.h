@@ -31,10 +31,8 @@ class HostsWithHistory : public LateEdits {
   /// They lose the ends that wait in memory.
   void restart_daemons() {
     for (auto& one : keepers_) {
-      one.returns.emplace(
-          one.disk, one.mount.client, one.mount.env, [this] { return !keeps; },
-          [this](const RowKey&, NodeId) { return reaped; });
-      one.care.emplace(one.history, one.disk, one.mount.client, one.mount.env, [this] { return !keeps; });
+      one.returns.emplace(one.disk, one.mount.client, one.mount.env, [this](const RowKey&, NodeId) { return reaped; });
+      one.care.emplace(one.history, one.disk, one.mount.client, one.mount.env);
     }
   }
 
@@ -125,7 +123,7 @@ class HostsWithHistory : public LateEdits {
   bool has_room = true;                                 // else the disks take rows, but no records of the history
   std::vector<std::string> in_reach{"host2", "host3"};  // the other hosts whose histories answer
   std::set<std::string> away;                           // those of them that do not after all
-  /// If set, the disk of each daemon has only these rows.
+  /// If set, the disk of each daemon has only these rows, as while it fills.
   std::function<bool(std::size_t host, const RowKey& key)> keeps;
   PastTree past{a.client, a.env, a.fs.shared().rows, std::bind_front(&HostsWithHistory::ask, this), 0, 0, 0};
 

@@ -237,24 +237,6 @@ TEST_F(KeptSnapshots, AreDamagedIfNoHostCanBringARootBlock) {
   EXPECT_FALSE(is_damaged());
 }
 
-TEST_F(KeptSnapshots, GetTheirEndsFromHostsThatHaveNoneOfTheirRows) {
-  keeps = [](std::size_t host, const RowKey& key) {
-    const auto directory = directory_of(key.partition_key);
-    return host == (!directory ? 2U : directory == root_directory() ? 1U : 0U);
-  };
-  turn_histories_off();
-  did(a.mkdir("d"));
-  for (const auto* name : {"removed", "closed", "moved", "d/f"}) did(a.write(name, name));
-  snapshot_on(a, "kept");
-  did(chmod(a, "closed", 0600));
-  did(a.mv("moved", "d/moved"), 1);  // its next end is due before this one
-  for (const auto* name : {"d/moved", "d/f", "removed", "closed"}) did(a.rm(name));
-  did(a.rmdir("d"));
-  let_daemons_work();
-  for (const auto* name : {"removed", "moved", "d/f"}) EXPECT_TRUE(stranger_reads(name)) << name;
-  EXPECT_FALSE(stranger_reads("closed"));
-}
-
 TEST_F(KeptSnapshots, HideARestoredFileWhoseSecondEndAndMarkerAreLost) {
   turn_histories_off();
   for (const auto* name : {"closed", "hidden", "linked", "open"}) did(a.write(name, name));
