@@ -6,6 +6,7 @@
 #include "daemon/base/copy_count.h"
 #include "daemon/base/status.h"
 #include "daemon/serve/seal.h"
+#include "fs/format/keys.h"
 #include "fs/past/calls.h"
 #include "sim/reach.h"
 
@@ -204,6 +205,31 @@ TEST_F(HandingOver, AClosedFolderKeepsItsSecretsThroughTwoHandovers) {
   limit(1, {.days = 0});
   EXPECT_EQ(found(kStranger), Names{"public"});
   EXPECT_EQ(found(), (Names{"public", "early", "late"}));
+}
+
+TEST(AHostThatHadAShare, PromisesNoEarlierRecordsOfOtherDirectories) {
+  World world({.hosts = 5, .compare_interval_ms = 2000, .has_files = true, .keeps_history = true});
+  const auto wait = [&] { world.run_until(world.now_us() + 15'000'000); };
+  const auto bound_ms = [&](std::size_t host) {
+    using Call = fs::PastListCall;
+    const auto question = Call::encode_request({.place = {fs::root_directory(), ""}});
+    const auto answer = run_to_end(world, ask_daemon(world, host, Call::kName, question));
+    const auto page = answer.and_then(Call::decode_response).value();
+    return page.empty() ? 0 : page.front().went_ns / fs::kMillisecondNs;
+  };
+  const auto keepers = world.keepers(ItemKind::kRow, kVolumeHome, fs::partition_key(fs::root_directory()));
+  const auto owner = keepers.front(), other = keepers.back();
+  wait();
+  const auto first_ms = bound_ms(owner), upgraded_ms = world.wall_ms(other);
+  ASSERT_NE(first_ms, 0);
+  for (const auto host : {owner, other}) {
+    world.outdate_disk(host);
+    world.restart(host);
+  }
+  EXPECT_EQ(bound_ms(other), 0);
+  wait();
+  EXPECT_GT(bound_ms(other), upgraded_ms);
+  EXPECT_EQ(bound_ms(owner), first_ms);
 }
 
 TEST(ASealedServer, TakesNoWritesOfItsClientsOrOfALaptop) {
