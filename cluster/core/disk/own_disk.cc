@@ -46,9 +46,14 @@ void OwnDisk::has_older_disk() {
   if (run_.config.compare_interval_ms != 0) dots.lacks_all();
 }
 
+/// A stolen host of a fixed list stays a member, and never answers.
+bool OwnDisk::may_give(NodeId node) const {
+  return node != run_.config.self && ring_.placement.history().waits_for(node) && !ring_.bans.has(node);
+}
+
 std::set<NodeId> OwnDisk::not_compared() const {
   auto out = dots.not_compared();
-  std::erase_if(out, [this](NodeId node) { return !ring_.placement.history().waits_for(node); });
+  std::erase_if(out, [this](NodeId node) { return !may_give(node); });
   return out;
 }
 
@@ -60,9 +65,7 @@ NodeMeta OwnDisk::leave_out(const std::set<NodeId>& nodes) {
 
 bool OwnDisk::has_taken_rows(Shard shard) const {
   const auto& placement = ring_.placement;
-  const auto is_done = [&](NodeId node) {
-    return node == run_.config.self || compared_.contains(node) || !placement.history().waits_for(node);
-  };
+  const auto is_done = [&](NodeId node) { return compared_.contains(node) || !may_give(node); };
   if (std::ranges::all_of(placement.keepers(ItemKind::kRow, shard), is_done)) return true;
   if (run_.bug(ring_.roams() ? PlantedBug::kLaptopsFillEachOther : PlantedBug::kRefillFromAll)) return false;
   const auto is_spare = [&](NodeId node) { return is_done(node) || placement.history().can_go_without(node); };
@@ -110,7 +113,7 @@ std::optional<NodeMeta> OwnDisk::has_their_blocks(const std::set<NodeId>& nodes)
   const bool needs_laptops = !ring_.roams() && (ring_.placement.head().replicas() == 1 || !left.empty());
   const bool needs_absent = (dots.is_refilling() && blocks_compared_.empty()) || run_.bug(PlantedBug::kAlarmAfterBoot);
   const auto is_due = [&](NodeId node) {
-    if (node == run_.config.self || blocks_compared_.contains(node) || !history.waits_for(node)) return false;
+    if (blocks_compared_.contains(node) || !may_give(node)) return false;
     return !history.can_go_without(node) || (needs_laptops && (needs_absent || ring_.peers.healthy(node)));
   };
   if (dots.lacks_any() || std::ranges::any_of(ring_.placement.hosts(), is_due)) return out;

@@ -108,6 +108,7 @@ class OwnDisk : Uses<Run, const Ring> {
   bool has_what_is_in_reach(std::uint16_t partition) const;
 
  private:
+  bool may_give(NodeId node) const;
   bool has_taken_rows(Shard shard) const;
 
   std::map<RowKey, Row> saved_now_;

@@ -322,7 +322,8 @@ void Membership::make(const std::optional<Asker>& asker, NodeId node, Role role,
   making_ = Making{run_.new_id(), asker, node, history(), std::move(members)};
   auto rule = role.roams ? PlacementRule::kRowsEverywhere : kCommonRule;
   const auto hosts = ring_.placement.head().hosts() + (is_new ? 1 : 0);
-  if (rule_for(hosts, run_.config.rule) == PlacementRule::kFilesEverywhere) rule = PlacementRule::kFilesEverywhere;
+  if (hosts > std::min<std::size_t>(history().head().replicas, kMostKeepers))
+    rule = std::max(rule, rule_for(hosts, run_.config.rule));
   Roles changed{{node, role}};
   for (auto [other, share] : run_.bug(PlantedBug::kLaptopsOwn) ? roles : Roles()) {
     share.roams = false;
