@@ -32,6 +32,7 @@ std::string_view name_of(Problem::Kind kind) {
     case kLostData: return "lost_data";
     case kDotClash: return "dot_clash";
     case kIncomplete: return "incomplete";
+    case kNoServer: return "no_server";
     case kMembersChange: return "members_change";
     case kSpaceKept: return "space_kept";
     case kWrongClock: return "wrong_clock";

@@ -38,7 +38,8 @@ struct Problem {
     kLostData,
     kDotClash,
     kIncomplete,
-    // These three are of the whole cluster, and have no subject.
+    // These four are of the whole cluster, and have no subject.
+    kNoServer,
     kMembersChange,
     kSpaceKept,
     kWrongClock,

@@ -12,6 +12,7 @@
 
 #include "sim/mount.h"
 #include "sim/reach.h"
+#include "sim/scenario_meeting.h"
 #include "sim/verdict.h"
 
 namespace kinfs::sim {
@@ -157,7 +158,8 @@ void Team::change(std::size_t host, Change what, std::size_t by) {
 
 /// `kinfs join CODE` on a laptop that has never heard of the server.
 void Team::give_code(std::size_t laptop) {
-  if (!world_.node(laptop).layouts().is_member(world_.id_of(server_))) world_.introduce(laptop, server_);
+  if (has_failed() || world_.node(laptop).layouts().is_member(world_.id_of(server_))) return;
+  if (const auto met = meet(world_, laptop, server_); !met) world_.complaints.insert(met.error().text);
 }
 
 void Team::await_leave(std::size_t host) {

@@ -94,8 +94,10 @@ bool Membership::is_excused() const { return part_of(history(), run_.config.self
 bool Membership::is_alone() const { return known() && ring_.placement.hosts().size() == 1 && !history().changing(); }
 
 bool Membership::has_left() const {
+  // A laptop that is away gets the same from the owners, when it compares.
+  const auto can_wait = [this](NodeId target) { return target == kWithheld || history().can_go_without(target); };
   return known() && !is_member() && !history().changing() && base_elsewhere_ == history().base().id &&
-         std::ranges::all_of(disk_.store.hint_targets(), [](NodeId target) { return target == kWithheld; });
+         std::ranges::all_of(disk_.store.hint_targets(), can_wait);
 }
 
 Membership::Serving Membership::serves_unknown(const LayoutId& layout) const {
@@ -148,7 +150,8 @@ std::optional<Error> Membership::objection(const Member& member) const {
       return Error{Errc::kExists,
                    "there is a host " + m.name + " in this cluster already; choose another name" + if_anew};
     }
-    if (m.address == member.address) {
+    // Laptops in two homes may have the same private address.
+    if (m.address == member.address && !ring_.placement.head().roams(m.node)) {
       return Error{Errc::kExists, m.name + " has the address " + m.address + " already" + if_anew};
     }
   }

@@ -198,7 +198,8 @@ std::vector<std::string> notes_on(const Status& s) {
     out.emplace_back("`kinfs invite` adds a host, which keeps a second copy.");
   if (!s.not_compared_with.empty()) {
     out.push_back(
-        fmt::format("{} has not met {} since it got its data. Changes that are only there show when they meet.",
+        fmt::format("{} has not met {} since it got its data. Changes that are only there show when they meet; until "
+                    "then, removed files keep their disk space.",
                     s.node.name, fmt::join(s.not_compared_with, " and ")));
   }
   if (const auto& local = s.copies.local; local.files != 0) {

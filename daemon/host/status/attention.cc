@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <functional>
 
 namespace kinfs::daemon {
 namespace {
@@ -50,11 +51,9 @@ void add_peer(const cluster::Node& node, const cluster::PeerView& peer, std::vec
 /// Whether this host roams and is being filled, and nothing holds that up. It works through the others meanwhile, and
 /// no file depends on it. That is not so for a host that was near, since it hands its share over.
 bool gets_first_copy(const cluster::Node& node, const Status& s) {
-  const auto& roles = node.layouts().base().roles;
-  const auto before = roles.find(node.self());
-  const bool is_filling = before == roles.end() || (before->second.roams && !node.has_first_copy());
+  const bool is_filling = node.layouts().can_go_without(node.self()) && s.own_copy.first_copy_percent < 100;
   const auto is_stuck = [](const Status::Task& task) { return task.obstacle || !task.down.empty(); };
-  return s.node.roaming && is_filling && s.reaches_server() && std::ranges::none_of(s.tasks, is_stuck);
+  return is_filling && s.reaches_server() && std::ranges::none_of(s.tasks, is_stuck);
 }
 
 std::string way_out_of_unsent(const Status& s) {
@@ -105,9 +104,15 @@ void add_node_problems(const cluster::Node& node, bool saves_fail, Status& statu
           problem_of(kBanUnenforced, host, fmt::format("needs an update to shut {} out", stolen.name), kUpgradeIt));
   }
   add_own_problems(node, saves_fail, status);
-  if (node.layouts().changing() && !gets_first_copy(node, status))
+  if (node.layouts().is_vacant(node.layouts().head())) {
+    out.push_back({kNoServer, "", "this cluster has no server any more",
+                   "let a new one join with `kinfs invite`, or make a laptop the server with `kinfs nodes NAME --roaming "
+                   "no`; see REPLACE A HOST in kinfs-howto(7)"});
+  } else if (node.layouts().changing() && !gets_first_copy(node, status)) {
     out.push_back({kMembersChange, "", "the members are changing", kAwaitCopying});
-  if (!node.space().waits_for.empty())
+  }
+  // Old blocks may wait for a laptop for weeks. That matters only if a disk gets full, which is a problem of its own.
+  if (!std::ranges::all_of(node.space().waits_for, std::bind_front(&cluster::Node::roams, &node)))
     out.push_back({kSpaceKept, "", "no space is freed until all hosts are up", "start the hosts that are away"});
   if (!status.clocks.wrong.empty())
     out.push_back({kWrongClock, "", "a clock is wrong", "set the clocks of all hosts by NTP"});
