@@ -11,6 +11,7 @@
 #include <optional>
 #include <unordered_map>
 
+#include "cluster/net/answer_routes.h"
 #include "cluster/net/dialler.h"
 #include "cluster/net/lanes.h"
 #include "cluster/net/pause_watch.h"
@@ -66,6 +67,7 @@ struct ZmqTransport::Impl {
     SharedBytes header;
     SharedBytes payload;
     std::int64_t deadline_ms = 0;
+    Bytes route;  // see AnswerRoutes::route_of()
     std::size_t size() const { return header->size() + (payload ? payload->size() : 0); }
   };
   struct Peer {
@@ -73,6 +75,7 @@ struct ZmqTransport::Impl {
     std::unique_ptr<Dialler> dialler;
     std::string source;  // see Ends
     Bytes route;  // of the connection that it made, when it last sent on one; empty: none
+    AnswerRoutes answers;
     std::deque<Queued> queue;
     std::size_t queued_bytes = 0;
     QueueDelay delay;
@@ -141,8 +144,10 @@ struct ZmqTransport::Impl {
   Lanes& lanes_of(Peer& peer);
   void read_what_waits(NodeId node);
   void flush(Peer& peer);
-  bool write(Peer& peer, const Queued& item, std::int64_t now_ms);
-  bool write_on_route(Peer& peer, const Queued& item, const HopBytes& hop);
+  bool write(Peer& peer, Queued& item, std::int64_t now_ms);
+  bool write_to_peer(Peer& peer, const Queued& item, const HopBytes& hop);
+  /// Clears `route` if its connection is gone.
+  bool write_on_route(Bytes& route, const Queued& item, const HopBytes& hop);
   void drop_front(Peer& peer);
   void purge(Peer& peer);
   void report_too_large(const Message& message, std::size_t bytes);
@@ -448,6 +453,7 @@ void ZmqTransport::Impl::accept(ByteView route, ByteView header, SharedBytes pay
       flush(peer);
     }
   }
+  peer.answers.heard(received->hop.boot, route, message, EventLoop::mono_ms());
   message.ttl_ms = ttl_after(message.ttl_ms, peer.delay.observe(received->hop, mono_us()));
   if (message.ttl_ms == 0) {
     ++counters.dropped_late;
@@ -506,7 +512,8 @@ void ZmqTransport::Impl::send(const Message& message) {
   if (encoded.header.size() > kMaxHeaderBytes) return report_too_large(message, encoded.header.size());
   peer.dialler->want();
   peer.queue.push_back({share(std::move(encoded.header)), std::move(encoded.payload),
-                        EventLoop::mono_ms() + static_cast<std::int64_t>(message.ttl_ms)});
+                        EventLoop::mono_ms() + static_cast<std::int64_t>(message.ttl_ms),
+                        peer.answers.route_of(message)});
   peer.queued_bytes += peer.queue.back().size();
   if (peer.queue.size() == 1) flush(peer);  // else it waits for the peer to take what is before it
   while (peer.queue.size() > kQueueMessages || (peer.queued_bytes > kQueueBytes && peer.queue.size() > 1)) {
@@ -546,8 +553,17 @@ void ZmqTransport::Impl::flush(Peer& peer) {
   }
 }
 
-bool ZmqTransport::Impl::write(Peer& peer, const Queued& item, std::int64_t now_ms) {
+bool ZmqTransport::Impl::write(Peer& peer, Queued& item, std::int64_t now_ms) {
   const auto hop = encode_hop({boot, mono_us(), static_cast<std::uint32_t>(item.deadline_ms - now_ms)});
+  bool is_sent = !item.route.empty() && write_on_route(item.route, item, hop);
+  if (item.route.empty()) is_sent = write_to_peer(peer, item, hop);
+  if (!is_sent) return false;
+  ++counters.sent;
+  counters.bytes_sent += item.size() + kHopBytes;
+  return true;
+}
+
+bool ZmqTransport::Impl::write_to_peer(Peer& peer, const Queued& item, const HopBytes& hop) {
   // A host behind a firewall, or at an unknown address, can be reached only by its own connection.
   const bool on_route = !peer.dialler->works() && !peer.route.empty();
   auto& line = peer.dialler->carrier();
@@ -555,21 +571,19 @@ bool ZmqTransport::Impl::write(Peer& peer, const Queued& item, std::int64_t now_
   if (on_lane == Lanes::Sent::kFull) return false;
   if (on_lane == Lanes::Sent::kDone) {
     ++counters.sent_on_lanes;
-  } else if (!(on_route ? write_on_route(peer, item, hop) : line.send(*item.header, hop, item.payload))) {
+  } else if (!(on_route ? write_on_route(peer.route, item, hop) : line.send(*item.header, hop, item.payload))) {
     return false;
   }
   if (!on_route) peer.lanes->count(item.size(), line.stands() ? line.tcp_descriptor() : -1);
-  ++counters.sent;
-  counters.bytes_sent += item.size() + kHopBytes;
   return true;
 }
 
-bool ZmqTransport::Impl::write_on_route(Peer& peer, const Queued& item, const HopBytes& hop) {
-  const auto sent = router.send(peer.route, *item.header, {hop.data(), hop.size()}, item.payload);
+bool ZmqTransport::Impl::write_on_route(Bytes& route, const Queued& item, const HopBytes& hop) {
+  const auto sent = router.send(route, *item.header, {hop.data(), hop.size()}, item.payload);
   unread = true;
   answered = answered || sent == ZmqSocket::Sent::kDone;
   routes_full = routes_full || sent == ZmqSocket::Sent::kFull;
-  if (sent == ZmqSocket::Sent::kGone) peer.route.clear();
+  if (sent == ZmqSocket::Sent::kGone) route.clear();
   return sent == ZmqSocket::Sent::kDone;
 }
 

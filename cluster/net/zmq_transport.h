@@ -4,7 +4,7 @@
 // on the one that the other node made. So only one of two hosts must reach the other, and a laptop behind a firewall,
 // or with an address that changes, is a member like any other.
 //
-// dialler.h tells when and where a peer is dialled.
+// dialler.h tells when and where a peer is dialled, and answer_routes.h how two machines with one key are answered.
 //
 // Every socket speaks CURVE. The ZAP handler refuses the handshake of a host that is no member. ZAP also sets the user
 // id of each message from the key that was proven, and that key must belong to the node which the message names as its

@@ -78,6 +78,26 @@ TEST(Transport, AConnectionThatStandsIsLeftAlone) {
   EXPECT_EQ(one.counters().dialled, dialled);
 }
 
+TEST(Transport, EachOfTwoMachinesWithOneKeyGetsItsOwnAnswers) {
+  const Identity a, b;
+  auto copied = b;
+  copied.member.address = Identity().member.address;
+  const std::vector<Member> members{a.member, b.member};
+  TestNode server(a, members), original(b, members), copy(copied, members);
+  const auto had = settle(server, original);
+  for (auto* one : {&original, &copy, &original}) settle(*one, server);
+  const auto before = server.count();
+  copy.send(a.id(), 41, Ping{});
+  ASSERT_TRUE(server.wait_for(before + 1));
+  original.send(a.id(), 42, Ping{});
+  ASSERT_TRUE(server.wait_for(before + 2));
+  for (const std::uint64_t id : {41U, 42U}) server.send(b.id(), id, Pong{});
+  ASSERT_TRUE(copy.wait_for(1));
+  ASSERT_TRUE(original.wait_for(had + 1));
+  EXPECT_EQ(copy.received.back().id, 41U);
+  EXPECT_EQ(original.received.back().id, 42U);
+}
+
 TEST(Transport, AForeignKeyGetsNothing) {
   const Identity a, b, stranger;
   TestNode one(a, {a.member, b.member});
