@@ -32,7 +32,7 @@ add_library(kinfs_core STATIC
             core/rows/relay.cc core/rows/replica.cc core/rows/replication.cc core/rows/spared_blocks.cc
             core/rows/value_patches.cc
             core/members/bans.cc core/members/heartbeat.cc core/members/membership.cc core/members/transition.cc
-            core/members/volume_table.cc
+            core/members/volume_table.cc core/upkeep/clones.cc
             core/admission/admission.cc core/admission/deferred_messages.cc)
 target_include_directories(kinfs_core PUBLIC ${cluster_ROOT})
 target_link_libraries(kinfs_core PUBLIC kinfs_client PRIVATE fmt::fmt spdlog::spdlog)

@@ -16,7 +16,7 @@ add_library(kinfs_host STATIC host/commands.cc host/host.cc host/name_feed.cc ho
             host/past/shared_blocks.cc host/past/snapshot_care.cc)
 target_sources(kinfs_host PRIVATE base/problem.cc base/status.cc host/status/attention.cc host/status/clocks.cc
                host/status/node_status.cc)
-target_sources(kinfs_host PRIVATE host/past/fork_log.cc)
+target_sources(kinfs_host PRIVATE host/past/fork_log.cc host/status/clone_report.cc)
 target_sources(kinfs_host PRIVATE host/tree/folder_trail.cc host/tree/pattern_audit.cc)
 target_sources(kinfs_host PRIVATE host/copies/census.cc host/copies/count.cc host/copies/damage_log.cc
                host/copies/file_paths.cc host/copies/holdings.cc host/copies/name_walk.cc host/copies/report.cc

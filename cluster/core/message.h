@@ -166,6 +166,8 @@ using Answer = std::variant<Error, GetResult, ScanResult, PutResult, BlockStored
 struct Ping {
   std::optional<Member> from;
   bool rests = false;  // the sender does not watch, so the receiver need not wake (rest.h)
+  std::uint64_t run = 0;   // Run::name of the sender
+  std::uint64_t echo = 0;  // the receiver's last Pong::mark (upkeep/clones.h)
 };
 struct Pong {
   bool full = false;                           // the sender's disk takes no blocks, or nothing at all
@@ -178,6 +180,8 @@ struct Pong {
   std::uint32_t given_percent = 0;             // Node::given() of the sender
   std::uint32_t needs_stamp = 0;               // changes when the sender needs fewer trees
   bool grants_leases = false;                  // the sender takes an AskLease
+  std::uint64_t mark = 0;                      // for Ping::echo
+  CloneTurns clones = {};                      // as the sender knows them
 };
 inline constexpr std::size_t kMaxReached = 1024;
 

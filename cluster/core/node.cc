@@ -20,11 +20,12 @@ namespace {
 
 /// Fails when the record on disk is another node's, or another cluster's.
 Result<void> check_owner(const NodeMeta& stored, const NodeConfig& config, const Membership& membership) {
-  if (stored.node != config.self) {
+  if (stored.node != config.self && (config.former_self == NodeId{} || stored.node != config.former_self)) {
     return fail(Errc::kRefused, "this data directory was written with another key, by " +
                                     membership.name_of(stored.node) +
                                     ": give this host a data directory of its own (node.data_dir), or put the right "
-                                    "key file into its place (node.key_file)");
+                                    "key file into its place (node.key_file). If `kinfs new-key` was interrupted, run "
+                                    "it again");
   }
   if (stored.cluster_id != config.cluster_id) {
     return fail(Errc::kRefused,
@@ -71,6 +72,7 @@ Result<void> Node::start(Time now) {
   auto meta = node.start(*stored, node.has_resumed);
   membership.start(meta);
   node.bans.start(meta);
+  node.clones.start(*stored, meta);
   node.volumes.start(meta);
   node.heartbeat.start();
   node.contacts.start(meta, /*is_new=*/!*stored);
@@ -368,6 +370,8 @@ bool Node::is_excused() const { return parts_->membership.is_excused(); }
 bool Node::has_left() const { return parts_->membership.has_left(); }
 bool Node::shows_to(NodeId host) const { return parts_->membership.shows_to(host); }
 std::vector<BanView> Node::bans() const { return parts_->bans.view(); }
+std::vector<NodeId> Node::cloned() const { return parts_->clones.cloned(); }
+void Node::dismiss_clones() { parts_->clones.dismiss(); }
 bool Node::is_banned(NodeId host) const { return parts_->ring.bans.has(host); }
 bool Node::needs_force(NodeId host) const { return parts_->membership.objection_to_excuse(host, false).has_value(); }
 bool Node::roams(NodeId host) const { return parts_->ring.placement.head().roams(host); }

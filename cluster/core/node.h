@@ -86,6 +86,10 @@ class Node {
   /// The hosts that are shut out. The runner must end their connections, and those of their clients.
   std::vector<BanView> bans() const;
   bool is_banned(NodeId host) const;
+  /// The members whose key two machines use (upkeep/clones.h); this node may be one.
+  std::vector<NodeId> cloned() const;
+  /// Takes one machine of each for gone, with its unsent changes. The next tick saves that.
+  void dismiss_clones();
   /// The name of a present or former member; its id in hexadecimal when this node knows no name.
   std::string name_of(NodeId host) const;
   /// Whether only a request with `force` would excuse that host now.

@@ -30,6 +30,7 @@
 #include "cluster/core/rows/replica.h"
 #include "cluster/core/rows/replication.h"
 #include "cluster/core/upkeep/anti_entropy.h"
+#include "cluster/core/upkeep/clones.h"
 #include "cluster/core/upkeep/contacts.h"
 #include "cluster/core/upkeep/horizon.h"
 #include "cluster/core/upkeep/inventory.h"
@@ -92,8 +93,9 @@ struct NodeParts : Core {
                         {[this] { anti_entropy.members_changed(); }, [this](Gossip& out) { horizon.add_to(out); }}};
   BanKeeper bans{{run, ring, disk, effects, net}, membership};
   VolumeTable volumes{{run, ring, disk, effects, net}};
+  CloneWatch clones{{run, ring, disk}};
   Heartbeat heartbeat{
-      {run, ring, disk, backlog, guards, net}, membership, volumes, horizon, anti_entropy, contacts, tree_refs};
+      {run, ring, disk, backlog, guards, net}, membership, volumes, horizon, anti_entropy, contacts, tree_refs, clones};
   Transition transition{{run, ring}, membership, anti_entropy, replication, reads, blocks, gate};
   ForwardsTaken forwards_taken;
   Admission admission{{run, ring, disk}, membership, replication, reads, blocks, forwarder};

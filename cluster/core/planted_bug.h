@@ -72,6 +72,8 @@ enum class PlantedBug : std::uint32_t {
   kForgetUses,            // a roaming host forgets at a restart which files are in use
   kEvictUnconfirmed,      // a roaming host makes room by erasing blocks that their owners lack
   kKeepWhenShort,         // a host that is short of room keeps the blocks that no version needs
+  kCloneByOrder,          // the order in which pings arrive counts as proof of two machines with one key
+  kIgnoreClones,          // rows are reaped and blocks reclaimed although two machines use one key
   kHearBanned,            // messages of a stolen host are taken
   kGossipBans,            // a node learns of a theft by gossip alone, and not by the first message
   kForgetBans,            // a start forgets which hosts were stolen

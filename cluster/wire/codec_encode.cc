@@ -287,6 +287,8 @@ struct BodyWriter {
     auto* ping = out->mutable_ping();
     if (in.from) put(ping->mutable_from(), *in.from);
     ping->set_rests(in.rests);
+    ping->set_run(in.run);
+    ping->set_echo(in.echo);
   }
   void operator()(wire::NodeHeader* out, const Pong& in) {
     auto* p = out->mutable_pong();
@@ -300,6 +302,11 @@ struct BodyWriter {
     p->set_is_short_of_room(in.is_short_of_room);
     p->set_given_percent(in.given_percent);
     p->set_needs_stamp(in.needs_stamp);
+    p->set_mark(in.mark);
+    for (const auto& [node, turn] : in.clones) {
+      p->add_clones(raw(node));
+      p->add_clones(turn);
+    }
   }
   void operator()(wire::NodeHeader* out, const Gossip& in) {
     for (const auto& member : in.members) put(out->mutable_gossip()->add_members(), member);

@@ -12,8 +12,7 @@ class NodeDecoder : public ClientDecoder {
   Body body(wire::NodeHeader& in) {
     switch (in.body_case()) {
       case wire::NodeHeader::kPing:
-        if (!in.ping().has_from()) return Ping{std::nullopt, in.ping().rests()};
-        return Ping{member(*in.mutable_ping()->mutable_from()), in.ping().rests()};
+        return ping(*in.mutable_ping());
       case wire::NodeHeader::kPong:
         return pong(in.pong());
       case wire::NodeHeader::kGossip:
@@ -161,6 +160,12 @@ class NodeDecoder : public ClientDecoder {
     return {{rows(*in.mutable_rows(), true), in.complete()}, stat(in.stat()), in.same(), Hlc{in.floor()}, in.lacks()};
   }
 
+  Ping ping(wire::Ping& in) {
+    Ping out{std::nullopt, in.rests(), in.run(), in.echo()};
+    if (in.has_from()) out.from = member(*in.mutable_from());
+    return out;
+  }
+
   Pong pong(const wire::Pong& in) {
     require(in.reaches_size() <= static_cast<int>(kMaxReached), "{} hosts that are reached; at most {} are allowed",
             in.reaches_size(), kMaxReached);
@@ -171,6 +176,10 @@ class NodeDecoder : public ClientDecoder {
     out.is_short_of_room = in.is_short_of_room();
     out.given_percent = std::min(in.given_percent(), 100u);
     out.needs_stamp = in.needs_stamp();
+    out.mark = in.mark();
+    length(in.clones_size() / 2, kMaxMembers, "clones");
+    require(in.clones_size() % 2 == 0, "{} numbers for clones, which come in pairs", in.clones_size());
+    for (int i = 0; i < in.clones_size() && !error(); i += 2) out.clones[node(in.clones(i))] = in.clones(i + 1);
     return out;
   }
 

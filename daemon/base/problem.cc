@@ -16,6 +16,7 @@ std::string_view name_of(Problem::Kind kind) {
     case kBanUnheard: return "ban_unheard";
     case kBanUnenforced: return "ban_unenforced";
     case kFork: return "fork";
+    case kClone: return "clone";
     case kHostOutdated: return "host_outdated";
     case kCannotTell: return "cannot_tell";
     case kNoMember: return "no_member";

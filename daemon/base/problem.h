@@ -20,7 +20,8 @@ struct Problem {
     kHostLacksCopies,
     kBanUnheard,
     kBanUnenforced,
-    kFork,  // the subject may be this host too
+    kFork,   // the subject may be this host too
+    kClone,  // likewise
     kHostOutdated,
     // The subject is this host.
     kCannotTell,  // a part of the status is not known, so all may not be well

@@ -16,6 +16,7 @@
 #include "daemon/host/past/snapshot_care.h"
 #include "daemon/host/rows_before.h"
 #include "daemon/host/seeding.h"
+#include "daemon/host/status/clone_report.h"
 #include "daemon/host/status/node_status.h"
 #include "daemon/host/tree/ancestors.h"
 #include "daemon/host/tree/conflict_care.h"
@@ -102,6 +103,7 @@ void Host::add_services(const Checkpoint& last) {
   add<ExcludeKeeper>(*this, *index_, *conflicts_, client(), env);
   add<PastService>(*history_, node_, client(), env, *peers_, *index_, store_, config_.node.bug);
   add<ForkLog>(store_, node_, FilePaths(store_, *index_));
+  add<CloneReport>(node_);
   add<HistoryAudit>(*this, env);
   add<HistoryHandover>(*this, env, FilePaths(store_, *index_));
   add<ReturnLog>(

@@ -448,6 +448,11 @@ Bytes encode_meta(const NodeMeta& meta) {
   if (meta.layouts.base.id.number != 0) to_proto(meta.layouts, *p.mutable_layouts());
   p.set_volumes(encode_volumes(meta.volumes));
   p.set_bans(encode_bans(meta.bans));
+  for (const auto& [node, turn] : meta.clones) {
+    p.add_clone(static_cast<std::uint64_t>(node));
+    p.add_clone(turn);
+  }
+  p.set_former_node(static_cast<std::uint64_t>(meta.former_node));
   return p.SerializeAsString();
 }
 
@@ -492,6 +497,9 @@ Result<NodeMeta> decode_meta(ByteView bytes) {
   auto bans = decode_bans(p.bans());
   if (!bans) return pass(std::move(bans));
   meta.bans = std::move(*bans);
+  if (p.clone_size() % 2 != 0) return corrupt("a clone in the node record has no turn");
+  for (int i = 0; i < p.clone_size(); i += 2) meta.clones[NodeId{p.clone(i)}] = p.clone(i + 1);
+  meta.former_node = NodeId{p.former_node()};
   return meta;
 }
 

@@ -3,6 +3,7 @@
 
 #include <algorithm>
 #include <cstdint>
+#include <map>
 #include <optional>
 #include <utility>
 #include <vector>
@@ -70,6 +71,10 @@ struct Member {
   bool operator==(const Member&) const = default;
 };
 
+/// For each key that two machines have used: how often that has begun or ended. So an odd number says that they use it
+/// now, and of two numbers the greater one counts. See cluster/core/upkeep/clones.h.
+using CloneTurns = std::map<NodeId, std::uint64_t>;
+
 /// One record per data directory, written with sync.
 struct NodeMeta {
   NodeId node{};
@@ -95,6 +100,8 @@ struct NodeMeta {
   ContactBook contacts;
   Bans bans;  // see cluster/core/members/bans.h
   DotDates dates;
+  CloneTurns clones;
+  NodeId former_node{};  // the id before `kinfs new-key`, until the changes of that time have reached the near hosts
   bool operator==(const NodeMeta&) const = default;
 };
 

@@ -100,6 +100,17 @@ TEST_F(ReaperTest, WhatWasRemovedLongAgoGoesFromAllOwners) {
   EXPECT_EQ(node->counters().rows_reaped, 1u);
 }
 
+TEST_F(ReaperTest, NotWhileTwoMachinesUseOneKey) {
+  receive(NodeId{2}, 0, Pong{.clones = {{NodeId{3}, 1}}});
+  write("k", grave(now.wall_ms));
+  play();
+  EXPECT_FALSE(stored("k").empty());
+  EXPECT_TRUE(told.empty());
+  receive(NodeId{2}, 0, Pong{.clones = {{NodeId{3}, 2}}});
+  play();
+  EXPECT_TRUE(stored("k").empty());
+}
+
 TEST_F(ReaperTest, NotBeforeAllHorizonsHavePassedIt) {
   away = 3;
   write("k", grave(now.wall_ms));

@@ -1,6 +1,7 @@
 // Blocks that nobody needs go from their owners; whatever any member may need stays.
 #include <algorithm>
 
+#include "cluster/core/planted_bug.h"
 #include "core_fixture.h"
 #include "storage/model/record_codec.h"
 
@@ -105,6 +106,26 @@ TEST_F(ReclaimerTest, WhatNobodyNeedsGoesFromAllOwners) {
     EXPECT_EQ(blocks.hashes, std::vector{block.hash});
   }
   EXPECT_EQ(node->counters().blocks_reclaimed, 1u);
+}
+
+TEST_F(ReclaimerTest, NothingGoesWhileTwoMachinesUseOneKey) {
+  receive(NodeId{2}, 0, Pong{.clones = {{NodeId{3}, 1}}});
+  const auto block = put(file_of_ours(), "bytes");
+  play();
+  EXPECT_TRUE(is_here(block));
+  EXPECT_TRUE(told.empty());
+  receive(NodeId{2}, 0, Pong{.clones = {{NodeId{3}, 2}}});
+  play();
+  EXPECT_FALSE(is_here(block));
+}
+
+TEST_F(ReclaimerTest, ThePlantedBugReclaimsBesideAClone) {
+  config.bug = PlantedBug::kIgnoreClones;
+  start();
+  receive(NodeId{2}, 0, Pong{.clones = {{NodeId{3}, 1}}});
+  const auto block = put(file_of_ours(), "bytes");
+  play();
+  EXPECT_FALSE(is_here(block));
 }
 
 TEST_F(ReclaimerTest, EachNodeIsReadOnceForThousandsOfReplacedBlocks) {

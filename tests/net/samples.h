@@ -161,6 +161,8 @@ inline void add_lease_and_carrier_samples(std::vector<Body>& bodies) {
   bodies.push_back(CheckOpeningsReply{{0, 3}, Digest128{1, 2, 3}, true});
   bodies.push_back(HandOver{.is_copy = true});
   bodies.push_back(Pong{.grants_leases = true});
+  bodies.emplace_back(Ping{.run = 7, .echo = 8});
+  bodies.emplace_back(Pong{.mark = 8, .clones = {{NodeId{2}, 1}, {NodeId{3}, 4}}});
   bodies.emplace_back(HandOver{.sync = true, .carry = true});
   bodies.emplace_back(WriteRowsReply{.withheld = {0, 7}});
   bodies.emplace_back(WriteBlock{.key = sample_block_key(), .bytes = share("film"), .carry = true});
@@ -370,10 +372,12 @@ struct Dump {
   }
   std::string operator()(const VolumesAre& v) const { return encode_volumes(v.volumes); }
 
-  std::string operator()(const Ping& v) const { return (v.from ? all(*v.from) : "ping") + all(v.rests); }
+  std::string operator()(const Ping& v) const { return (v.from ? all(*v.from) : "ping") + all(v.rests, v.run, v.echo); }
   std::string operator()(const Pong& v) const {
+    std::string clones;
+    for (const auto& [node, turn] : v.clones) clones += all(node, turn);
     return all(v.full, v.grants_leases, v.reaches, v.owes, v.lacks, static_cast<std::uint64_t>(v.wall_ms), v.owes_you,
-               v.is_short_of_room, v.given_percent, v.needs_stamp);
+               v.is_short_of_room, v.given_percent, v.needs_stamp, v.mark, clones);
   }
   std::string operator()(const Gossip& v) const {
     return all(v.members, v.reply, v.horizons, v.covers_all_floors, v.dates_sum, v.dates.sum()) +

@@ -118,6 +118,8 @@ const std::map<std::string, PlantedBug> kBugs{
     {"forget-uses", PlantedBug::kForgetUses},
     {"evict-unconfirmed", PlantedBug::kEvictUnconfirmed},
     {"keep-when-short", PlantedBug::kKeepWhenShort},
+    {"clone-by-order", PlantedBug::kCloneByOrder},
+    {"ignore-clones", PlantedBug::kIgnoreClones},
     {"hear-banned", PlantedBug::kHearBanned},
     {"gossip-bans", PlantedBug::kGossipBans},
     {"forget-bans", PlantedBug::kForgetBans},

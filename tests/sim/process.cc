@@ -92,6 +92,8 @@ Result<void> World::Process::apply(const Batch& batch) {
   if (!world_.options_.has_replays &&
       std::ranges::count(batch.put_past, daemon::kForksKey, &PastEntries::value_type::first) != 0)
     world_.complaints.insert("a host reports a fork, although no machine was replayed");
+  if (batch.meta && !batch.meta->clones.empty())
+    world_.complaints.insert("a host names a clone, although each key has one machine");
   if (done && world_.on_save) world_.on_save(index_, batch);
   return done;
 }

@@ -46,6 +46,7 @@ struct ScrubPosition {
 
 struct NodeConfig {
   NodeId self{};
+  NodeId former_self{};  // a disk of that node is taken over, with its unsent changes
   Bytes cluster_id;  // 16 bytes
   /// `run`: a new name for this start, which goes to the disk. `last_run`: the name of the last start, if the disk is
   /// sure to have everything that was written under it. Else empty, as after a power cut, a failed fsync, or on a disk

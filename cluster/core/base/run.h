@@ -50,9 +50,11 @@ class Run {
   struct Ref {
     Self& run_;
   };
-  Run(NodeConfig c, std::uint64_t seed) : config(std::move(c)), rest(config.rest_after_ms), random(seed) {}
+  Run(NodeConfig c, std::uint64_t seed)
+      : config(std::move(c)), name(seed | 1), rest(config.rest_after_ms), random(seed) {}
 
   const NodeConfig config;
+  const std::uint64_t name;  // no other run has it, whatever its disk and its clock are; never 0
   const Time& now = now_;
   const HlcClock& clock = clock_;
   const Counters& counters = counters_;

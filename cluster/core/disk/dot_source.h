@@ -26,6 +26,7 @@
 namespace kinfs::cluster {
 
 class BanKeeper;
+class CloneWatch;
 class Contacts;
 class Horizon;
 class Membership;
@@ -127,6 +128,15 @@ class DotSource {
     meta_.bans = std::move(bans);
     return meta_;
   }
+  /// Sets both fields, and returns the record to save. extend() returns it too.
+  NodeMeta with_clones(Only<CloneWatch> /*caller*/, CloneTurns clones, NodeId former_node) {
+    meta_.clones = std::move(clones);
+    meta_.former_node = former_node;
+    moved_ = true;
+    return meta_;
+  }
+  const CloneTurns& clones() const { return meta_.clones; }
+  NodeId former_node() const { return meta_.former_node; }
   /// Sets the volumes, and returns the record to save.
   NodeMeta with_volumes(Only<VolumeTable>, Volumes volumes) {
     meta_.volumes = std::move(volumes);

@@ -31,6 +31,7 @@ void Heartbeat::tick() {
       peers_.introduced(probe.to, id);
     }
     const bool is_ping = std::holds_alternative<Ping>(body);
+    if (is_ping) clones_.add_to(std::get<Ping>(body), probe.to);
     if (is_ping) peers_.pinged(probe.to, id, run_.now);
     if (!ring_.is_far(probe.to)) {
       peers_.forget_lag(probe.to);
@@ -66,11 +67,13 @@ void Heartbeat::note_sender(const Message& message) {
 void Heartbeat::heard(const Message& message, Pong pong) {
   // That host may have compared already, and has missed the blocks that were put until this pong.
   if (peers_.is_full(message.from) && !pong.full) anti_entropy_.came_back(message.from);
+  clones_.heard(message.from, pong);
   peers_.ponged(message.from, message.id, std::move(pong), run_.now);
 }
 
 void Heartbeat::heard(const Message& message, const Ping& ping) {
   if (!ping.rests) run_.rest.help(run_.now.mono_ms);
+  clones_.heard(message.from, ping);
   if (ping.from && ping.from->node == message.from) {
     peers_.started(message.from);
     guards_.forget(message.from);
@@ -118,6 +121,7 @@ Pong Heartbeat::pong(NodeId to) const {
   out.lacks = disk_.dots.lacks_any() || disk_.lacks_blocks();
   out.grants_leases = run_.config.leases;
   out.wall_ms = run_.now.wall_ms;
+  clones_.add_to(out);
   return out;
 }
 

@@ -12,6 +12,7 @@
 #include "cluster/core/members/volume_table.h"
 #include "cluster/core/network/network.h"
 #include "cluster/core/upkeep/anti_entropy.h"
+#include "cluster/core/upkeep/clones.h"
 #include "cluster/core/upkeep/contacts.h"
 #include "cluster/core/upkeep/horizon.h"
 #include "cluster/core/upkeep/tree_refs.h"
@@ -21,14 +22,15 @@ namespace kinfs::cluster {
 class Heartbeat : Uses<Run, Ring, const OwnDisk, const Backlog, GuardRows, Network> {
  public:
   Heartbeat(Uses shared, Membership& membership, VolumeTable& volumes, Horizon& horizon, AntiEntropy& anti_entropy,
-            Contacts& contacts, const TreeRefs& refs)
+            Contacts& contacts, const TreeRefs& refs, CloneWatch& clones)
       : Uses(shared),
         membership_(membership),
         volumes_(volumes),
         horizon_(horizon),
         anti_entropy_(anti_entropy),
         contacts_(contacts),
-        refs_(refs) {}
+        refs_(refs),
+        clones_(clones) {}
   void start() { peers_.start(run_.now); }
   void tick();
   /// Returns whether the sender has the format of this node. Else drop the message: that host counts as away.
@@ -52,6 +54,7 @@ class Heartbeat : Uses<Run, Ring, const OwnDisk, const Backlog, GuardRows, Netwo
   AntiEntropy& anti_entropy_;
   Contacts& contacts_;
   const TreeRefs& refs_;
+  CloneWatch& clones_;
   Peers& peers_ = ring_.own_peers(this);
   std::map<NodeId, std::int64_t> dates_again_ms_;  // when that peer may get the table of dates again
 };

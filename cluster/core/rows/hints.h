@@ -88,10 +88,10 @@ class HintReplay : Uses<Run, const Ring, const OwnDisk, Backlog, Effects, Networ
     return target == kWithheld || ((target == kJournal || target == kSpared) && ring_.roams());
   }
   /// Whether hints may go without the target's answer, since it or this host is no member any more. Then W owners must
-  /// have the state.
+  /// have the state. A host that has got a new key may have hints for itself.
   bool is_gone(NodeId target) const {
     const auto& hosts = ring_.placement.hosts();
-    return !hosts.contains(target) || !hosts.contains(run_.config.self);
+    return !hosts.contains(target) || !hosts.contains(run_.config.self) || target == run_.config.self;
   }
   /// Whether `op` goes to a keeper without a vote on `partition`. The owners have hints of their own.
   bool is_for_keeper(const UnderWay& op, std::uint16_t partition) const {

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "cluster/core/upkeep/clones.h"
 #include "storage/model/record_codec.h"
 
 namespace kinfs::cluster {
@@ -94,7 +95,7 @@ void Reaper::tick() {
     pass_->head = ring_.placement.head().id();
     pass_->floor = floor;
   }
-  if (!still_holds()) return pass_.reset();
+  if (!still_holds() || has_clone(run_, ring_, disk_)) return pass_.reset();
   run_.tick_soon();
   switch (pass_->step) {
     case Step::kLook:
@@ -249,6 +250,7 @@ void Reaper::tell(NodeId keeper, Reap reap) {
 // --- As an owner ---
 
 void Reaper::reap(const Message& message, const Reap& reap) {
+  if (has_clone(run_, ring_, disk_)) return;  // the first owner has not heard of it yet
   const auto& history = ring_.placement.history();
   const auto owners = ring_.placement.head().owners(reap.partition);
   const bool knows = !history.changing() && history.head().id == message.layout &&

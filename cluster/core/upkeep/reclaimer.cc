@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "cluster/core/upkeep/clones.h"
 #include "cluster/core/upkeep/partition_sums.h"
 #include "cluster/core/upkeep/tree_shape.h"
 #include "storage/model/record_codec.h"
@@ -35,9 +36,12 @@ std::vector<NodeId> Reclaimer::away() const {
 /// A disk that has lost rows may have lost references for members that are away.
 bool Reclaimer::bears_absence() const { return contacts_.are_kept() && !disk_.dots.lacks_any(); }
 
+/// The inventory of one machine does not name the needs of its clone. No host relies on the blocks of a roaming one.
+bool Reclaimer::keeps_all_for_clone() const { return !ring_.roams() && has_clone(run_, ring_, disk_); }
+
 bool Reclaimer::may_go_on() const {
   const auto& history = ring_.placement.history();
-  if (!history.is_member(run_.config.self) || refs_.has_just_woken()) return false;
+  if (!history.is_member(run_.config.self) || refs_.has_just_woken() || keeps_all_for_clone()) return false;
   // A change of members lasts for as long as a near host is away. A host that joins has not all rows yet.
   if (bears_absence()) return ring_.placement.reading().keeps(run_.config.self, ItemKind::kRow, file_shard(0));
   return !history.changing() && away().empty() && run_.now.mono_ms >= settled_ms_;
@@ -451,7 +455,7 @@ void Reclaimer::reclaim(const Message& message, const Reclaim& what) {
       contacts_.are_kept() ? ring_.placement.owns(message.from, partition) : owners.front() == message.from;
   const bool knows = (!history.changing() || contacts_.are_kept()) && history.head().id == message.layout &&
                      !refs_.has_just_woken() && ring_.keeps(ItemKind::kBlock, partition) && is_first;
-  if (knows) erase(what.blocks);
+  if (knows && !keeps_all_for_clone()) erase(what.blocks);
 }
 
 }  // namespace kinfs::cluster

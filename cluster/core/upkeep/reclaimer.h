@@ -102,6 +102,7 @@ class Reclaimer : Uses<Run, const Ring, OwnDisk, Effects, Network> {
 
   std::vector<NodeId> away() const;
   bool bears_absence() const;
+  bool keeps_all_for_clone() const;
   bool may_go_on() const;
   bool is_first_owner(std::uint16_t partition) const;
   bool looks_at(std::uint16_t partition) const;

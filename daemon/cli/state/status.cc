@@ -48,10 +48,12 @@ Result<Status> whole_status(const StatusOptions& options, const StatusOfFiles& a
 }  // namespace
 
 int status(const StatusOptions& options, const StatusOfFiles& add_files) {
-  if (options.dismisses_forks) {
+  for (const auto& [is_asked, command] :
+       {std::pair(options.dismisses_forks, "dismiss-forks"), std::pair(options.dismisses_clones, "dismiss-clones")}) {
+    if (!is_asked) continue;
     auto session = Session::open(socket_path_of(options.socket));
     if (!session) return give_up(session.error());
-    if (const auto done = session->admin("dismiss-forks"); !done) return give_up(done.error());
+    if (const auto done = session->admin(command); !done) return give_up(done.error());
   }
   if (options.watch) return watch_status([&] { return whole_status(options, add_files); }, options.json);
   const auto s = whole_status(options, add_files);

@@ -15,6 +15,7 @@ struct StatusOptions {
   bool json = false;
   bool watch = false;  // see status_watch.h
   bool dismisses_forks = false;
+  bool dismisses_clones = false;
 };
 
 /// Adds what the commands for files know to a status that has its mounts. `socket` is that of the session's daemon.

@@ -131,6 +131,8 @@ TEST(RecordCodec, LayoutsKeepWhatTheySayAndNothingElseIsTakenForThem) {
   auto meta = kMeta;
   meta.layouts = two_layouts();
   meta.counter_erased = 77;
+  meta.clones = {{NodeId{2}, 1}, {NodeId{3}, 4}};
+  meta.former_node = NodeId{2};
   meta.incomplete = Bytes(128, '\6');
   EXPECT_EQ(decode_meta(encode_meta(meta)), meta);
   auto changed = two_layouts();
