@@ -82,7 +82,7 @@ CLI_FOLDERS = {
     "common": "", "tree": "", "watch": "tree", "ignore": "tree", "local": "tree ignore", "pins": "local",
     "conflicts": "tree ignore", "history": "tree local", "import": "tree ignore local pins",
     "export": "tree local import", "setup": "", "state": "", "kv": "", "lab": "setup", "help": "",
-    "backup": "tree local setup kv", "desktop": "tree conflicts setup",
+    "backup": "tree local setup kv", "desktop": "tree conflicts setup", "clone": "tree local setup",
 }
 
 # Parts of a folder -> the parts whose headers they may include. Between folders, the build holds the order.

@@ -234,7 +234,7 @@ bool SocketClient::Impl::introduced(const Answer& answer) {
   if (!known) return true;
   const bool ready = known->ready;
   roams_ = known->roams;
-  host_id_ = known->self;
+  host_id_ = options_.host_id.value_or(known->self);
   elsewhere_->know(std::move(*known));
   return ready;
 }

@@ -24,8 +24,8 @@ constexpr std::int64_t kLeastSeconds = 10;
 constexpr std::int64_t kMostSeconds = 30 * 86'400;
 
 const std::vector<std::string> kSections = {"node", "cluster", "quorum", "log", "metrics", "http"};
-const std::vector<std::string> kNodeKeys = {"name",     "listen",   "data_dir",  "socket",
-                                            "key_file", "room_mib", "discovery", "scratch_disk"};
+const std::vector<std::string> kNodeKeys = {"name",     "listen",    "data_dir",     "socket",   "key_file",
+                                            "room_mib", "discovery", "scratch_disk", "former_id"};
 const std::vector<std::string> kClusterKeys = {"id",  "by_invitation",   "address", "seeds",
                                                "cut", "reclaim_after_s", "admins",  "member"};
 const std::vector<std::string> kMemberKeys = {"name", "address", "public_key"};
@@ -250,6 +250,13 @@ class Parser {
                                                    cluster::kMaxSocketPath));
     }
     path(t, "node", "key_file", config_.key_file);
+    if (std::string id; text(t, "node", "former_id", id)) {
+      if (const auto bytes = from_hex(id).value_or(""); bytes.size() == sizeof(NodeId)) {
+        config_.former_id = NodeId{read_be64(bytes)};
+      } else {
+        error(t.get("former_id")->source(), "node.former_id must be the id of a host: 16 hexadecimal digits");
+      }
+    }
     if (const auto* room = t.get("room_mib")) {
       constexpr std::int64_t kMostMib = 1ll << 40;
       const auto mib = room->value_exact<std::int64_t>().value_or(-1);

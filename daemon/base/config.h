@@ -14,6 +14,7 @@
 //   node.scratch_disk            boolean    false                       each boot may format the disk of data_dir
 //   node.socket                  string     /run/kinfs/kinfsd.sock      Unix socket (0660) for mounts and kinfs
 //   node.key_file                string     /etc/kinfs/node.key         key pair of this host; mode 0600
+//   node.former_id               string     none                        data_dir may be that host's; by kinfs new-key
 //   node.room_mib                integer    what the disk can spare     for large files, while this host roams
 //   node.discovery               boolean    true                        looks for missing members in the LAN, by UDP
 //   cluster.id                   string     kinfs                       daemons of different ids refuse each other's
@@ -66,6 +67,8 @@ inline constexpr const char* kDefaultConfigFile = "/etc/kinfs/kinfs.toml";
 inline constexpr const char* kDefaultSocket = "/run/kinfs/kinfsd.sock";
 /// After the path of the configuration, this names a file that exists while a command sets the host up.
 inline constexpr const char* kUnfinishedSuffix = ".unfinished";
+/// After the paths of the configuration and the key, this names their successors while `kinfs new-key` is unfinished.
+inline constexpr const char* kNewKeySuffix = ".new-key";
 
 struct MemberConfig {
   std::string name;
@@ -89,6 +92,7 @@ struct Config {
   std::string data_dir = "/var/lib/kinfs";
   std::string socket = kDefaultSocket;
   std::string key_file = "/etc/kinfs/node.key";
+  NodeId former_id{};
   std::optional<std::uint64_t> room_mib;
   bool discovery = true;
   bool scratch_disk = false;

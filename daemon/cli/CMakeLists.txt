@@ -30,6 +30,7 @@ target_sources(kinfs_cli PRIVATE setup/accept.cc setup/admission.cc setup/folder
 target_sources(kinfs_cli PRIVATE state/copies.cc state/pattern_notices.cc state/scrub.cc state/status.cc
                state/status_text.cc state/status_watch.cc state/sync.cc state/traffic.cc)
 target_sources(kinfs_cli PRIVATE kv/keys.cc kv/kv.cc kv/tokens.cc kv/typed.cc kv/volumes.cc kv/writes.cc)
+target_sources(kinfs_cli PRIVATE setup/remounts.cc clone/new_key.cc clone/own_items.cc)
 target_sources(kinfs_cli PRIVATE lab/lab.cc lab/lab_hosts.cc lab/lab_state.cc)
 target_sources(kinfs_cli PRIVATE help/completion.cc help/help.cc help/outline.cc)
 target_sources(kinfs_cli PRIVATE backup/backup.cc backup/backup_files.cc backup/backup_log.cc backup/backup_sources.cc

@@ -10,6 +10,7 @@
 
 #include "daemon/base/usage.h"
 #include "daemon/cli/backup/backup.h"
+#include "daemon/cli/clone/new_key.h"
 #include "daemon/cli/common/instances.h"
 #include "daemon/cli/common/session.h"
 #include "daemon/cli/conflicts/conflicts.h"
@@ -92,6 +93,7 @@ struct Words {
   UpgradeOptions upgrade;
   ResetOptions reset;
   ReplaceDiskOptions disk;
+  NewKeyOptions key;
   ExportOptions exported;
   InvitationsOptions invitations;
   NodesOptions nodes_of;
@@ -233,6 +235,12 @@ void add_recovery(CLI::App& app, Words& w, Run& run) {
   d->add_flag("--force", w.disk.force, "with CODE: even if this host may have the only copy of a file");
   d->add_option("--config", w.disk.config, "the configuration of the host")->check(is_word);
   d->callback([&] { run = [&] { return replace_disk(w.disk, w.socket); }; });
+  auto* k = app.add_subcommand("new-key", "give a copied machine its own key and name; it keeps its files");
+  k->add_option("CODE", w.key.code, "from `kinfs invite` on another machine; without it, read from standard input");
+  k->add_option("--name", w.key.name, "this machine's new name in the cluster (default: the host name)");
+  k->add_option("--address", w.key.address, "HOST or HOST:PORT at which the others reach it (default: detected)");
+  k->add_option("--config", w.key.config, "the configuration of the host")->check(is_word);
+  k->callback([&] { run = [&] { return new_key(w.key, w.socket); }; });
   auto* r = app.add_subcommand("reset", "start over: stop this host, and set its data, key and configuration aside");
   r->add_flag("-y,--yes", w.reset.yes, "do not ask");
   r->add_flag("--force", w.reset.force, "even if this host has not left its cluster");
@@ -389,6 +397,7 @@ void add_views(CLI::App& app, Words& w, Run& run) {
   s->add_flag("--json", w.status.json, "print one JSON object");
   s->add_flag("-w,--watch", w.status.watch, "show it anew every two seconds, with rates, until Ctrl-C");
   s->add_flag("--dismiss-forks", w.status.dismisses_forks, "stop naming the forked files that you have checked");
+  s->add_flag("--dismiss-clones", w.status.dismisses_clones, "one of two machines with the same key is gone for good");
   s->callback([&] { run = [&] { return status(w.status, LocalSurprises()); }; });
   auto* r = app.add_subcommand("ring", "show how the data is spread over the hosts");
   r->add_option("--key", w.ring.key, "also show the hosts that store this key");
@@ -706,8 +715,9 @@ int exit_code_after_output(int code) {
 /// Returns an exit code.
 int use_instance(const std::string& command, const Words& w) {
   const auto is_among = [&](std::initializer_list<const char*> all) { return std::ranges::count(all, command) != 0; };
-  auto how = is_among({"leave", "reset", "replace-disk", "upgrade"}) ? InstanceBy::kKnownName : InstanceBy::kContext;
-  if (is_among({"init", "join"}) || !(w.reset.config + w.disk.config + w.upgrade.config).empty())
+  const bool changes_host = is_among({"leave", "reset", "replace-disk", "new-key", "upgrade"});
+  auto how = changes_host ? InstanceBy::kKnownName : InstanceBy::kContext;
+  if (is_among({"init", "join"}) || !(w.reset.config + w.disk.config + w.key.config + w.upgrade.config).empty())
     how = InstanceBy::kAnyName;
   if (const auto chosen = choose_instance(w.instance, w.socket, how); !chosen) return wrong_usage(chosen.error().text);
   // A path chooses its instance by itself.

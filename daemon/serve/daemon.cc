@@ -342,6 +342,7 @@ Result<void> Daemon::Impl::serve(const cluster::KeyPair& keys) {
 cluster::NodeConfig Daemon::Impl::node_config(std::vector<Member> members, Bytes last_run) const {
   cluster::NodeConfig core;
   core.self = self;
+  core.former_self = config.former_id;
   core.cluster_id = Bytes(bytes_view(md5(config.cluster_id)));
   std::vector<std::string> seeds = config.seeds;
   if (seeds.empty()) {

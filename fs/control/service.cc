@@ -145,6 +145,7 @@ Task<Result<settle::Answer>> ControlService::answer_local(std::uint64_t node, se
   auto& folder = *out.mutable_folder();
   folder.set_is_local(about->kind != LocalFolders::Kind::kShared);
   folder.set_is_top(about->kind == LocalFolders::Kind::kTop);
+  folder.set_is_own(about->is_own);
   folder.set_hides_owners(about->hides_owners);
   folder.mutable_holders()->Add(about->holders.begin(), about->holders.end());
   folder.set_own_host(static_cast<std::uint64_t>(about->own_host));

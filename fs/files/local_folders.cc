@@ -137,6 +137,7 @@ Task<Result<LocalFolders::Description>> LocalFolders::describe(std::uint64_t nod
   Description out{.hides_owners = hides_owners_};
   if (is_local_top(*id)) {
     out.kind = Kind::kTop;
+    out.is_own = is_own_top(*id);
     // The cache of rows would take this row for a name.
     auto got = co_await shared_.client.get(shared_.volume, partition_key(*id), sort_key(kHoldersName));
     if (!got) co_return pass(std::move(got));

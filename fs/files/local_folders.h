@@ -38,6 +38,7 @@ class LocalFolders {
     Kind kind = Kind::kShared;
     std::vector<LocalRule> rules;      // of a shared directory, with its file rules
     std::vector<std::string> holders;  // of a top: the hosts that have something in it
+    bool is_own = false;               // of a top: no other host shows it
     bool hides_owners = false;         // the mount shows all files as one user's or one group's
     NodeId own_host = kAllHosts;       // this host, if patterns can hold for it alone
   };

@@ -351,6 +351,7 @@ std::optional<Refusal> begin(const Options& options, Mount& mount, const Shift& 
   how.client = ClientId{options.client ? *options.client : cluster::fresh_random()};
   how.boot = static_cast<std::uint64_t>(mount.env.wall_ns() / 1'000'000);
   how.host = options.host;
+  if (options.host_id) how.host_id = NodeId{*options.host_id};
   // Another host stands in during each restart of kinfsd. Only the lack of one deserves a warning.
   how.notice = [](const std::string& words) {
     spdlog::log(words.find("no other host") == std::string::npos ? spdlog::level::info : spdlog::level::warn, "{}",

@@ -20,6 +20,7 @@ constexpr const char* kUsageText =
     "  socket=PATH   of kinfsd (that of the user's own host, else /run/kinfs/kinfsd.sock)\n"
     "  host=NAME     by which siblings name this host (the host's name)\n"
     "  client=HEX    identity of this mount, up to 16 hexadecimal digits (a new one at each start)\n"
+    "  host_id=HEX   show the own folders and files of the host with this id; for kinfs new-key\n"
     "  pidfile=FILE  gets the number of the process that serves\n"
     "  log=FILE      (the system's log; with -f: standard error)\n"
     "  wait=SECONDS  for a kinfsd that is not there yet (30 for mount(8) and fstab, else 0)\n"
@@ -58,14 +59,14 @@ std::optional<Refusal> take_option(const std::string& word, Options& out) {
     *target = value;
     return std::nullopt;
   }
-  if (name == "client") {
-    std::uint64_t client = 0;
+  if (one_of(name, {"client", "host_id"})) {
+    std::uint64_t number = 0;
     const auto* end = value.data() + value.size();
-    const auto parsed = std::from_chars(value.data(), end, client, 16);
+    const auto parsed = std::from_chars(value.data(), end, number, 16);
     if (!has_value || parsed.ec != std::errc() || parsed.ptr != end) {
-      return Refusal{kUsage, fmt::format("client={}: up to 16 hexadecimal digits are expected", value)};
+      return Refusal{kUsage, fmt::format("{}={}: up to 16 hexadecimal digits are expected", name, value)};
     }
-    out.client = client;
+    (name == "client" ? out.client : out.host_id) = number;
     return std::nullopt;
   }
   if (IdMap::is_option(name)) {

@@ -56,6 +56,7 @@ if(TARGET kinfs AND TARGET kinfsd AND TARGET mount.kinfs)
   kinfs_e2e(absences_of_one 100 waits PROGRAM absences ARGS OneAway)
   kinfs_e2e(power_cuts 60 PROCESSORS 2 QUICK PowerCuts.test_a_roaming_host)
   kinfs_e2e(leaving 50 PROCESSORS 2)
+  kinfs_e2e(clones 20)
   kinfs_e2e(stolen 60 PROCESSORS 2 QUICK Theft.test_a_stolen_laptop_changes_nothing_and_reads_nothing_new
             Theft.test_invitations_are_listed_and_withdrawn Theft.test_changes_of_a_stolen_host_are_named_and_accepted)
   kinfs_e2e(history 55 QUICK Near.test_other_users_need_the_rights_of_now

@@ -16,16 +16,6 @@
 namespace kinfs::daemon {
 namespace {
 
-Result<void> change_file_rules(const OpenPath& folder, const std::vector<std::string>& patterns, std::uint64_t host,
-                               bool hold) {
-  settle::Request request;
-  auto& rules = *request.mutable_file_rules();
-  rules.mutable_patterns()->Add(patterns.begin(), patterns.end());
-  rules.set_are_withdrawn(!hold);
-  rules.set_host(host);
-  return ask_about(folder, folder.path(), request).map([](const auto&) {});
-}
-
 Result<void> withdraw_file_rules(const OpenPath& folder, const std::vector<std::string>& patterns) {
   auto about = description_of(folder);
   if (!about) return pass(std::move(about));
@@ -177,6 +167,16 @@ Result<void> print_own_files(const OpenPath& folder, bool json) {
 }
 
 }  // namespace
+
+Result<void> change_file_rules(const OpenPath& folder, const std::vector<std::string>& patterns, std::uint64_t host,
+                               bool hold) {
+  settle::Request request;
+  auto& rules = *request.mutable_file_rules();
+  rules.mutable_patterns()->Add(patterns.begin(), patterns.end());
+  rules.set_are_withdrawn(!hold);
+  rules.set_host(host);
+  return ask_about(folder, folder.path(), request).map([](const auto&) {});
+}
 
 std::optional<std::string> file_rule_above(const std::filesystem::path& path) {
   const auto rule = nearest_file_rule(path, Scope::kThisHost);

@@ -21,6 +21,9 @@ struct PerHostOptions {
 /// Returns the exit code.
 int per_host(const PerHostOptions& options);
 
+/// Sets or withdraws file rules of `host`; 0 stands for all hosts.
+Result<void> change_file_rules(const OpenPath& folder, const std::vector<std::string>& patterns, std::uint64_t host,
+                               bool hold);
 /// Sets file rules, and prints them and what they mean. It needs no rights if nothing changes.
 Result<void> set_file_rules(const OpenPath& folder, const std::vector<std::string>& patterns, Scope scope);
 /// Withdraws these file rules of all hosts, and shares the files below `folder` that no other rule covers. Returns the

@@ -16,8 +16,8 @@ std::string without_indent(const std::string& line) {
   return begin == std::string::npos ? "" : line.substr(begin);
 }
 
-/// Returns the offset of the = in the line that sets node.KEY; npos if there is none.
-std::size_t find_node_key(const std::string& text, const std::string& key) {
+/// Returns the offset of the = in the line that sets TABLE.KEY; npos if there is none.
+std::size_t find_setting(const std::string& text, const std::string& table, const std::string& key) {
   std::istringstream lines(text);
   std::string section;
   std::size_t offset = 0;
@@ -26,9 +26,14 @@ std::size_t find_node_key(const std::string& text, const std::string& key) {
     auto name = line.substr(0, end);
     std::erase_if(name, [](char c) { return std::string_view(" \t\r\"'").find(c) != std::string_view::npos; });
     if (name.starts_with('[')) section = name;
-    if (section.empty() ? name == "node." + key : section == kNodeSection && name == key) return offset + end;
+    if (section.empty() ? name == fmt::format("{}.{}", table, key) : section == "[" + table + "]" && name == key)
+      return offset + end;
   }
   return std::string::npos;
+}
+
+std::string with_value_at(std::string text, std::size_t at, const std::string& value) {
+  return text.replace(at, text.find('\n', at) - at, "= " + toml_string(value));
 }
 
 /// Returns the line for node.listen; empty when the default suits the address.
@@ -68,13 +73,18 @@ std::string full_address(const std::string& word, std::uint16_t port) {
 }
 
 bool has_node_key(const std::string& text, const std::string& key) {
-  return find_node_key(text, key) != std::string::npos;
+  return find_setting(text, "node", key) != std::string::npos;
 }
 
 std::string with_node_key(const std::string& text, const std::string& key, const std::string& value) {
-  const auto at = find_node_key(text, key);
+  const auto at = find_setting(text, "node", key);
   if (at == std::string::npos) return with_node_line(text, fmt::format("{} = {}\n", key, toml_string(value)));
-  return std::string(text).replace(at, text.find('\n', at) - at, "= " + toml_string(value));
+  return with_value_at(text, at, value);
+}
+
+std::string with_cluster_address(const std::string& text, const std::string& address) {
+  const auto at = find_setting(text, "cluster", "address");
+  return at == std::string::npos ? text : with_value_at(text, at, address);
 }
 
 std::string with_members(const std::string& text, const std::vector<Member>& members) {

@@ -32,6 +32,8 @@ std::string config_text(const std::optional<std::string>& before, const std::str
 bool has_node_key(const std::string& text, const std::string& key);
 /// Returns `text` with node.KEY set to the string `value`. All other lines stay.
 std::string with_node_key(const std::string& text, const std::string& key, const std::string& value);
+/// Returns `text` with another value on the line that sets cluster.address, if there is such a line.
+std::string with_cluster_address(const std::string& text, const std::string& address);
 /// Returns `text` with `members` in place of its sections [[cluster.member]].
 std::string with_members(const std::string& text, const std::vector<Member>& members);
 

@@ -142,6 +142,7 @@ Result<void> take_setup_off(const Launcher& launcher, const Config& config, bool
   note_local_files(config, false);
   if (auto done = forget_data_disk(config); !done) return done;
   ::unlink(launcher.unfinished_mark().c_str());
+  for (const auto& file : {launcher.file(), config.key_file}) ::unlink((file + kNewKeySuffix).c_str());
   for (const auto& file : {config.key_file, launcher.file()}) {
     if (!path_exists(file)) continue;
     if (auto moved = rename_synced(file, file + suffix); !moved) return moved;
