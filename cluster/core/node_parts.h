@@ -32,6 +32,7 @@
 #include "cluster/core/rows/replica.h"
 #include "cluster/core/rows/replication.h"
 #include "cluster/core/upkeep/anti_entropy.h"
+#include "cluster/core/upkeep/clones.h"
 #include "cluster/core/upkeep/contacts.h"
 #include "cluster/core/upkeep/horizon.h"
 #include "cluster/core/upkeep/inventory.h"
@@ -96,8 +97,9 @@ struct NodeParts : Core {
   BanKeeper bans{{run, ring, disk, effects, net}, membership};
   Inviter inviter{{run, ring, net}, membership, bans};
   VolumeTable volumes{{run, ring, disk, effects, net}};
+  CloneWatch clones{{run, ring, disk}};
   Heartbeat heartbeat{
-      {run, ring, disk, backlog, guards, net}, membership, volumes, horizon, anti_entropy, contacts, tree_refs};
+      {run, ring, disk, backlog, guards, net}, membership, volumes, horizon, anti_entropy, contacts, tree_refs, clones};
   Transition transition{{run, ring, disk}, membership, anti_entropy, replication, reads, blocks, gate};
   ForwardsTaken forwards_taken;
   Admission admission{{run, ring, disk}, membership, replication, reads, blocks, forwarder};

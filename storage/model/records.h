@@ -3,6 +3,7 @@
 
 #include <algorithm>
 #include <cstdint>
+#include <map>
 #include <optional>
 #include <utility>
 #include <vector>
@@ -70,6 +71,10 @@ struct Member {
   bool operator==(const Member&) const = default;
 };
 
+/// For each key that two machines have used: how often that has begun or ended. So an odd number says that they use it
+/// now, and of two numbers the greater one counts. See cluster/core/upkeep/clones.h.
+using CloneTurns = std::map<NodeId, std::uint64_t>;
+
 /// One record per data directory, written with sync.
 struct NodeMeta {
   NodeId node{};
@@ -102,6 +107,8 @@ struct NodeMeta {
   /// The wall time from which the host has kept all rows of files; 0: from its beginning. Absent while it may have only
   /// the share that an earlier release gave it; see cluster/core/members/old_shares.h.
   std::optional<std::int64_t> all_files_since_ms;
+  CloneTurns clones;
+  NodeId former_node{};  // the id before `kinfs new-key`, until the changes of that time have reached the near hosts
   bool operator==(const NodeMeta&) const = default;
 };
 

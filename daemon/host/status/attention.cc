@@ -105,9 +105,10 @@ void add_node_problems(const cluster::Node& node, bool saves_fail, Status& statu
   }
   add_own_problems(node, saves_fail, status);
   if (node.layouts().is_vacant(node.layouts().head())) {
-    out.push_back({kNoServer, "", "this cluster has no server any more",
-                   "let a new one join with `kinfs invite`, or make a laptop the server with `kinfs nodes NAME --roaming "
-                   "no`; see REPLACE A HOST in kinfs-howto(7)"});
+    out.push_back(
+        {kNoServer, "", "this cluster has no server any more",
+         "let a new one join with `kinfs invite`, or make a laptop the server with `kinfs nodes NAME --roaming "
+         "no`; see REPLACE A HOST in kinfs-howto(7)"});
   } else if (node.layouts().changing() && !gets_first_copy(node, status)) {
     out.push_back({kMembersChange, "", "the members are changing", kAwaitCopying});
   }
