@@ -20,7 +20,7 @@ namespace {
 
 constexpr int kEvents = 4;
 constexpr std::size_t kMachines = 3 + 2 * kEvents;
-constexpr std::size_t kOffice = 1, kHoliday = 2;  // the first two laptops
+constexpr std::size_t kAtWork = 1, kHoliday = 2;  // the first two laptops
 constexpr std::int64_t kPatienceUs = 60'000'000;
 constexpr fs::Caller kPerson{1000, 1000, 1};
 
@@ -69,6 +69,7 @@ class Team {
 
   World& world_;
   RunResult& result_;
+  const std::int64_t line_us_ = world_.chance() < 0.5 ? 0 : 40'000;  // between a laptop and the server, each way
   std::size_t server_ = 0, machines_ = 1;
   std::set<std::size_t> near_{0}, closed_;
   std::map<std::size_t, std::unique_ptr<SimMount>> mounts_;
@@ -102,6 +103,7 @@ void Team::connect() {
   for (std::size_t from = 0; from < kMachines; ++from) {
     for (std::size_t to = 0; to < kMachines; ++to) {
       const bool is_line = near_.contains(from) || near_.contains(to);
+      world_.link(from, to).delay_us = near_.contains(from) != near_.contains(to) ? line_us_ : 0;
       world_.link(from, to).cut = !is_line || closed_.contains(from) || closed_.contains(to);
     }
   }
@@ -192,7 +194,7 @@ Task<Unit> Team::keep_writing() {
   is_writing_ = true;
   while (wants_writes_) {
     const auto text = fmt::format("<{}>", ++texts_), name = fmt::format("busy{}", texts_ % 8);
-    const auto saved = co_await mounts_[kOffice]->save(fs::kRootNode, name, text, kPerson);
+    const auto saved = co_await mounts_[kAtWork]->save(fs::kRootNode, name, text, kPerson);
     if (!saved) world_.complaints.insert("a laptop cannot work on: " + saved.error().text);
     files_["/" + name] = text;
     co_await rest(world_, 50'000);
@@ -263,7 +265,7 @@ void Team::await_calm(const Texts& files) {
   connect();
   for (const auto host : hosts) write(host, files_);
   const auto old = *std::next(files.begin(), world_.between(0, std::ssize(files) - 1));
-  if (old.first != removed_on_holiday_ && files_.erase(old.first) != 0) remove(kOffice, old.first);
+  if (old.first != removed_on_holiday_ && files_.erase(old.first) != 0) remove(kAtWork, old.first);
   await_files();
   check_status();
 }
@@ -304,10 +306,10 @@ void Team::replace_server(bool is_lost) {
     mounts_[old]->die();
     world_.lose_for_good(old);
     wait(world_.between(100'000, 5'000'000));
-    change(old, Change::kExcuse, kOffice);
+    change(old, Change::kExcuse, kAtWork);
     wait(world_.between(0, 3'000'000));
   }
-  server_ = admit(is_lost ? kOffice : old, /*roams=*/false);
+  server_ = admit(is_lost ? kAtWork : old, /*roams=*/false);
   if (has_failed()) return;
   if (!is_lost) {
     wait(world_.between(0, 5'000'000));
@@ -322,7 +324,8 @@ void Team::replace_server(bool is_lost) {
 void Team::damage_row() {
   const auto& store = world_.store(server_);
   auto keys = store.row_keys();
-  std::erase_if(keys, [&](const RowKey& key) { return !files_.contains("/" + key.sort_key); });
+  std::erase_if(
+      keys, [&](const RowKey& key) { return key.volume != kVolumeHome || !store.get(key).value_or(Row()).is_live(); });
   world_.damage_row(server_, keys.at(static_cast<std::size_t>(world_.between(0, std::ssize(keys) - 1))));
 }
 
@@ -358,7 +361,7 @@ void Team::draw_event() {
 void Team::begin_holiday() {
   const bool takes_last_copy = world_.chance() < 0.3;
   if (takes_last_copy) {
-    close(kOffice);
+    close(kAtWork);
     write(server_, files_);
     await_files();
     hidden_.insert(files_.extract(fmt::format("/file{}", texts_)));
@@ -371,7 +374,7 @@ void Team::begin_holiday() {
   const auto files = files_;
   renew_disk();
   wait(world_.between(0, 5'000'000));
-  open(kOffice);
+  open(kAtWork);
   await_calm(files);
 }
 

@@ -414,7 +414,7 @@ Result<void> Scenario::change(const std::string& what, std::size_t host, std::si
       const bool counts = world_->up(h) && !world_->given_up(h) && !world_->is_cut(h, by);
       if (counts && world_->node(h).layouts().changing()) return false;
     }
-    return true;
+    return !roams || (world_->node(host).has_first_copy() && !world_->node(host).lacks_blocks());
   };
   const bool ended = world_->run_until(done, 120'000'000);  // damaged rows are tried again each minute
   world_->retire_who_left();

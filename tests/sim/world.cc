@@ -299,7 +299,9 @@ void World::look_at_layouts(std::size_t host) {
   const auto& dropper = node(host).layouts();
   for (std::size_t other = 0; other < hosts_.size(); ++other) {
     if (!up(other) || !node(other).knows_members() || !dropper.waits_for(id_of(other))) continue;
-    if (layout_of(base)->roams(id_of(other)) && node(other).has_first_copy()) continue;  // it asks no owner
+    // A laptop asks no owner once it has its copy, and no answer to it is promised to be current before.
+    if (layout_of(base)->roams(id_of(other)) && (node(other).has_first_copy() || node(other).incomplete() != 0))
+      continue;
     const LayoutRecord read(node(other).layouts().reading(id_of(other)));
     if (dropper.is_active(read.id)) {
       observer_->reads_by(other, read);

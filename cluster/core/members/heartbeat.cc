@@ -67,6 +67,8 @@ void Heartbeat::note_sender(const Message& message) {
 void Heartbeat::heard(const Message& message, Pong pong) {
   // That host may have compared already, and has missed the blocks that were put until this pong.
   if (peers_.is_full(message.from) && !pong.full) anti_entropy_.came_back(message.from);
+  // That host can complete this one now.
+  if (disk_.dots.lacks_any() && peers_.lacks(message.from) && !pong.lacks) anti_entropy_.came_back(message.from);
   clones_.heard(message.from, pong);
   peers_.ponged(message.from, message.id, std::move(pong), run_.now);
 }

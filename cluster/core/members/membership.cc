@@ -477,7 +477,7 @@ bool Membership::tells_of_lost_start(const std::vector<Member>& members) const {
 }
 
 /// A roaming host may have changed the members on top of a layout that the others have dropped without it. And a new
-/// server or disk may have got its layouts from a laptop that had not heard of another one.
+/// server or disk may have got its layouts from a laptop that had not heard that another one has come or gone.
 void Membership::repeat_overtaken_changes(LayoutHistory& merged) const {
   if (merged.base().id == history().base().id || run_.bug(PlantedBug::kDropOvertaken)) return;
   const auto& roles = merged.head().roles;
@@ -491,7 +491,9 @@ void Membership::repeat_overtaken_changes(LayoutHistory& merged) const {
       // A host that it has let in may have let in others.
       const bool was_away =
           roles.contains(author) ? merged.is_member(author) && roles.at(author).roams : lost.contains(author);
-      const bool is_forgotten = role.roams && !roles.contains(node) && cluster::is_member(history().base(), node);
+      const auto& settled = history().base().roles;
+      const bool is_forgotten = role.roams && is_part && settled.contains(node) && settled.at(node).part == role.part &&
+                                (!roles.contains(node) || roles.at(node).part != role.part);
       if ((was_away || is_forgotten) && !ring_.bans.has(author)) has_more |= lost.emplace(node, role).second;
     }
   }

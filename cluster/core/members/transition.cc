@@ -26,7 +26,7 @@ void Transition::tick() {
   } else if (!history.has(self, Step::kSynced)) {
     const bool may_begin = all(Step::kAcked) || run_.bug(PlantedBug::kSyncBeforeAcked);
     // A new owner would take a part of the rows for all of them.
-    const bool has_rows = !disk_.dots.lacks_any() || history.fills_itself(self);
+    const bool has_rows = !disk_.dots.lacks_any() || !is_member(history.base(), self);
     if (may_begin && has_rows && anti_entropy_.give_all()) membership_.say(Step::kSynced);
   } else if (!history.has(self, Step::kRead)) {
     const bool may_turn = all(Step::kSynced) || run_.bug(PlantedBug::kReadBeforeSynced);

@@ -52,6 +52,8 @@ class Peers {
   /// As the peer said last.
   bool is_full(NodeId node) const { return peers_.contains(node) && peers_.at(node).pong.full; }
   /// As the peer said last.
+  bool lacks(NodeId node) const { return peers_.contains(node) && peers_.at(node).pong.lacks; }
+  /// As the peer said last.
   bool grants_leases(NodeId node) const { return peers_.contains(node) && peers_.at(node).pong.grants_leases; }
   /// As the peer said last; kFormatNumber until it has said any.
   std::uint32_t format_of(NodeId node) const { return peers_.contains(node) ? peers_.at(node).format : kFormatNumber; }

@@ -395,7 +395,10 @@ void AntiEntropy::end_comparing() {
   for (const auto node : pass_->with) complete[node] = peers_.at(node).complete;
   if (pass_->with_empty) effects_.save_record(disk_.has_what_they_have(complete));
   if (pass_->with_empty && !pass_->rows_alone) {
+    const auto awaited = disk_.not_compared();
     effects_.save_record(disk_.has_their_blocks(pass_->with));
+    // No hints pass on what a laptop has brought back.
+    if (disk_.not_compared() != awaited) next_periodic_ms_ = now_ms;
     for (const auto node : pass_->with) {
       if (!peers_.at(node).held) taken_since_ms_[node] = pass_->began_ms;
     }

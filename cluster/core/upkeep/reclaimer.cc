@@ -457,7 +457,7 @@ void Reclaimer::reclaim(const Message& message, const Reclaim& what) {
       contacts_.are_kept() ? ring_.placement.owns(message.from, partition) : owners.front() == message.from;
   const bool knows = (!history.changing() || contacts_.are_kept()) && history.head().id == message.layout &&
                      !refs_.has_just_woken() && ring_.keeps(ItemKind::kBlock, partition) && is_first;
-  if (knows && !keeps_all_for_clone()) erase(what.blocks);
+  if (knows && !keeps_all_for_clone() && disk_.has_compared_with_all()) erase(what.blocks);
 }
 
 }  // namespace kinfs::cluster

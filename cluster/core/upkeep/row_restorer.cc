@@ -96,10 +96,11 @@ void RowRestorer::answered(const Response<ReadRowReply>& got) {
 }
 
 void RowRestorer::end() {
-  if (!restoring_->left_out.empty() && !restoring_->has_complete_answer) return give_up();
   std::vector<FlooredPage> pages;
   for (const auto& [page, floor] : restoring_->states) pages.push_back({&page, floor});
   auto merged = reconcile(pages, disk_.dots.dates());
+  // A host that has joined since the damage lacks the row too, and does not know it.
+  if (!restoring_->left_out.empty() && (!restoring_->has_complete_answer || merged.rows.empty())) return give_up();
   const auto restored = std::move(*restoring_);
   restoring_.reset();
   const auto stored = disk_.row(restored.key);

@@ -6,7 +6,7 @@
 // and is tried again later; other owners serve its reads and coordinate its puts.
 //
 // If no other owner can read the row, the hosts that keep it without a vote are asked (layout.h). Roaming hosts that
-// are away are left out, if another host answers that lacks no rows. They then count as not compared with (own_disk.h).
+// are away are left out, if a complete host has the row. They then count as not compared with (own_disk.h).
 //
 // The states are merged with the floors of the owners that sent them (reaper.h). The floor here does not count, since a
 // version that cannot be read was not removed. Dots that this node makes later do not vouch for the dots in the damaged

@@ -149,6 +149,13 @@ bool take_over_as_server(const Config& config) {
 
 bool roams(const Config& config) { return status_at(config.socket).value_or(Status()).node.roaming; }
 
+/// A laptop may be closed right after the command, and works alone only with its first copy. A large one takes longer.
+void await_small_copy(const Config& config) {
+  constexpr std::int64_t kSmallCopyMs = 3000;
+  wait_until(kSmallCopyMs,
+             [&] { return status_at(config.socket).value_or(Status()).own_copy.first_copy_percent == 100; });
+}
+
 void say_how_it_works(bool is_to_roam, const Config& config, const cluster::Invitation& invitation) {
   if (is_to_roam && !roams(config)) {
     return complain(fmt::format(
@@ -260,6 +267,7 @@ int join(const JoinOptions& options) {
   if (auto started = host->start(meet); !started) return stop_half_done(started.error());
   fmt::print("{} has joined cluster {} as one of {} hosts; they reach it at {}\n", config.name, config.cluster_id,
              config.members.size() + 1, config.address);
+  if (options.roaming) await_small_copy(config);
   if (wanted.importer == nullptr || !options.roaming) say_how_it_works(options.roaming, config, *invitation);
   if (const auto words = size_limit_words(config.members.size() + 1); !words.empty()) fmt::print("{}\n", words);
   const auto names = unseen(config);

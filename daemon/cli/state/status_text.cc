@@ -84,13 +84,14 @@ void print_damage(std::FILE* out, const Status& s, const std::string& self) {
                self);
   }
   const auto& database = s.database;
-  if (const auto n = database.incomplete; n != 0) {
+  const bool gets_first_copy = s.own_copy.first_copy_percent < 100;
+  if (const auto n = database.incomplete; n != 0 && !gets_first_copy) {
     fmt::print(out,
                "incomplete        {} of {} partitions may lack data on {}, as on a new or damaged "
                "disk; other hosts serve it, and copy it back\n",
                n, database.partitions, self);
   }
-  if (database.lacks_blocks) {
+  if (database.lacks_blocks && !gets_first_copy) {
     fmt::print(
         out,
         "incomplete        parts of large files may be missing on {}; other hosts serve them, and copy them back\n",

@@ -45,7 +45,8 @@ void add_peer(const cluster::Node& node, const cluster::PeerView& peer, std::vec
   if (peer.full) add(kHostFull, "has a full disk", way_out_of_full_disk(node, peer.member.node).c_str());
   // Data that only one host has does not show in the counters of the others.
   if (peer.owes != 0) add(kHostKeepsChanges, "keeps changes that others lack", kAwaitCopying);
-  if (peer.lacks) add(kHostIncomplete, "is incomplete", kAwaitCopying);
+  // No file depends on a laptop that is getting its copy.
+  if (peer.lacks && !node.roams(peer.member.node)) add(kHostIncomplete, "is incomplete", kAwaitCopying);
 }
 
 /// Whether this host roams and is being filled, and nothing holds that up. It works through the others meanwhile, and

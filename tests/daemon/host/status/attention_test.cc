@@ -80,7 +80,7 @@ TEST_F(AttentionTest, TheLastWordOfAnAbsentLaptopRaisesNothing) {
   start();
   receive(NodeId{3}, 0, cluster::Pong{});
   receive(NodeId{2}, 0, cluster::Pong{.full = true, .owes = 1, .lacks = true});
-  EXPECT_EQ(reasons().size(), 3U);
+  EXPECT_EQ(reasons(), (Reasons{"host2 has a full disk", "host2 keeps changes that others lack"}));
   hear_host3_alone();
   EXPECT_EQ(reasons(), Reasons{});
 }
