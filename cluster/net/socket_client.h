@@ -37,13 +37,13 @@ struct SocketClientOptions {
   ClientId client{};
   std::uint64_t boot = 0;  // greater at each start of this client
   std::string host;
-  std::optional<NodeId> host_id;      // in place of the id of the daemon's host
   std::uint32_t timeout_ms = 10'000;  // of one call, with all of its attempts
   /// Called when requests begin to go to another host's daemon, and when they come back. Runs on the I/O thread,
   /// outside of the strand. May be empty.
   std::function<void(const std::string& words)> notice;
   /// Says whether a request waits for as long as the own daemon's disk stands still. Empty: none does.
   std::function<bool(const Request&)> waits_for_disk;
+  std::optional<NodeId> host_id = {};  // in place of the id of the daemon's host
 };
 
 class SocketClient : public RequestClient {

@@ -9,6 +9,7 @@
 #include "daemon/cli/common/process.h"
 #include "daemon/cli/common/volume_lookup.h"
 #include "daemon/cli/kv/writes.h"
+#include "storage/base/base64.h"
 #include "storage/base/standard_streams.h"
 
 namespace kinfs::daemon {

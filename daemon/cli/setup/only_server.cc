@@ -6,6 +6,7 @@
 #include <algorithm>
 #include <vector>
 
+#include "daemon/cli/common/conflict_search.h"
 #include "daemon/cli/setup/handing_over.h"
 #include "storage/base/instance.h"
 #include "storage/base/printable.h"
