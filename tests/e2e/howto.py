@@ -99,12 +99,13 @@ class Howto(Reader):
                      lambda: self.follow("UPGRADE"), self.files_are_removed, self.night_falls, self.a_host_starts_over):
             self.all_is_well()
             step()
-        # finding.py, instances.py, moving_in.py, last_copies.py, ejecting.py and one_server.py type the others.
+        # finding.py, instances.py, moving_in.py, last_copies.py, ejecting.py, one_server.py and clones.py
+        # run the others.
         self.assertEqual(set(SECTIONS) - self.followed,
                          {"WITHOUT ROOT", "HOSTS BEHIND NAT", "SHARE ONE FOLDER WITH OTHER PEOPLE",
                           "MOVE FROM SYNCTHING", "A DISK THAT IS TOO SMALL", "LEAVE KINFS",
                           "The only server still works", "The only server is dead",
-                          "A laptop that has not met the new server"})
+                          "A laptop that has not met the new server", "A MACHINE THAT WAS COPIED"})
 
     def the_first_disk_fails(self):
         server = self.server

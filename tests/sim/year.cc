@@ -26,6 +26,7 @@ class Year {
     std::size_t host = 0;
     int back_on = 0;  // the next day in the office
     int files = 0;    // made so far
+    int days_away = 0;
   };
   using Sizes = std::map<std::string, std::size_t>;
 
@@ -84,6 +85,7 @@ std::size_t Year::join(bool roams) {
   world_.join(host, ask<cluster::Admitted>(0, cluster::AdmitRequest{world_.member(host), roams}).members);
   end_change();
   wait_for("a new host knew that it is in", [&] { return !world_.node(host).layouts().changing(); });
+  if (roams) wait_for("a new laptop had its first copy", [&] { return world_.node(host).has_first_copy(); });
   return host;
 }
 
@@ -115,6 +117,7 @@ void Year::begin_day(int holiday_days) {
         ++seat.back_on;  // these never meet there
     }
     is_away[seat.host] = !is_in_office(seat);
+    seat.days_away = is_in_office(seat) ? 0 : seat.days_away + 1;
     const bool is_on = is_in_office(seat) || world_.chance() < 0.1;
     is_on ? world_.restart(seat.host) : world_.crash(seat.host, /*power_cut=*/world_.chance() < 0.1);
   }
@@ -147,7 +150,7 @@ void Year::save(std::size_t host, const RowKey& key, Content content) {
 }
 
 void Year::work(std::size_t seat) {
-  auto& [host, back_on, files] = seats_[seat];
+  auto& [host, back_on, files, days_away] = seats_[seat];
   const auto file = [seat](int number) { return RowKey{kVolumeHome, std::to_string(seat), std::to_string(number)}; };
   for (int i = 0; i < kNewFilesPerDay; ++i, ++files) {
     save(host, file(files), files % kFilesEach == 0 ? Content::kLarge : Content::kSmall);
@@ -160,13 +163,16 @@ void Year::note_peaks(Sizes& peaks) const {
   rusage usage{};
   ::getrusage(RUSAGE_SELF, &usage);
   Sizes now{{"MiB of memory", usage.ru_maxrss / 1024}, {"live files", files_.size()}};
+  std::uint64_t hints = 0, days_away = 1;
   for (const auto& seat : seats_) {
     const auto& store = world_.store(seat.host);
+    days_away += seat.days_away;
     now["rows"] += store.row_keys().size();
     now["blocks"] += store.block_keys().size();
     now["references"] += store.tree_refs({}, {}, SIZE_MAX).value().refs.size();
-    for (const auto target : store.hint_targets()) now["hints"] += store.hint_count(target);
+    for (const auto target : store.hint_targets()) hints += store.hint_count(target);
   }
+  now["hints for each day of absence"] = hints / days_away;  // their sum depends on who happens to be away
   for (const auto& [name, size] : now) peaks[name] = std::max(peaks[name], size);
 }
 
