@@ -294,8 +294,8 @@ class Near(Merging, ConflictTest):
         self.assertEqual(read_only(self.for_users, "diff", "--base", "a").returncode, ATTENTION)
         # The request of an older `kinfs local`, which brings no proof.
         older = ("import fcntl, os; request = bytearray(b'+\\0Rcache'.ljust(16000, b'\\0')); "
-                 "fcntl.ioctl(os.open('.', 0), 0xFE806BC1, request); print(request[:50])")
-        self.assertIn(b"read-only", read_only("python3", "-c", older).stdout)
+                 "fcntl.ioctl(os.open('.', 0), 0xFE806BC1, request)")
+        self.assertIn(b"OSError", read_only("python3", "-c", older).stderr)
         self.assertEqual((set(self.listed()), self.says(DONE, "local", "--list", ".")), ({"a"}, ""))
 
     def test_large_merges_stop_nobody(self):
