@@ -57,7 +57,8 @@ bool gets_first_copy(const cluster::Node& node, const Status& s) {
   return is_filling && s.reaches_server() && std::ranges::none_of(s.tasks, is_stuck);
 }
 
-std::string way_out_of_unsent(const Status& s) {
+std::string way_out_of_unsent(const cluster::Node& node, const Status& s) {
+  if (node.layouts().is_vacant(node.layouts().head())) return "keep this host; the changes go to the next server";
   if (s.reaches_server()) return "run `kinfs sync`, which says what holds them up";
   return fmt::format("connect this host to the network, and check that {} is on; the changes then go by themselves. {}",
                      s.server_words(), kIfReplacedWords);
@@ -72,7 +73,7 @@ void add_own_problems(const cluster::Node& node, bool saves_fail, Status& s) {
     s.add_own(kNoMember, "is no member", "see `kinfs help reset`");
   }
   if (node.journal_waits())
-    s.add_own(kUnsentChanges, "has changes that have not reached " + s.server_words(), way_out_of_unsent(s));
+    s.add_own(kUnsentChanges, "has changes that have not reached " + s.server_words(), way_out_of_unsent(node, s));
   if (s.withheld != 0)
     s.add_own(kWithheldChanges, "keeps changes of a stolen host",
               "check them, then `kinfs accept` or undo them; see `Laptops that meet` in kinfs(7)");
