@@ -33,9 +33,9 @@ class UnreadVersions {
 
  private:
   struct Gone {
-    RowId file;       // the row of the name, or the body for the last name of a linked file
-    RowPtr row;       // its state, which shows the version under its plain name
-    EventId ended{};  // what the marker under the name was made from
+    RowId file;                 // the row of the name, or the body for the last name of a linked file
+    RowPtr row;                 // its state, which shows the version under its plain name
+    EventId ended{};            // what the marker under the name was made from
     std::int64_t since_ms = 0;  // Env::real_ms
     bool is_removal = false;    // see ReadHistory::read_before()
   };

@@ -47,7 +47,7 @@ struct ScrubPosition {
 struct NodeConfig {
   NodeId self{};
   NodeId former_self{};  // a disk of that node is taken over, with its unsent changes
-  Bytes cluster_id;  // 16 bytes
+  Bytes cluster_id;      // 16 bytes
   /// `run`: a new name for this start, which goes to the disk. `last_run`: the name of the last start, if the disk is
   /// sure to have everything that was written under it. Else empty, as after a power cut, a failed fsync, or on a disk
   /// that was restored from a copy.
@@ -135,9 +135,9 @@ struct PeerView {
   bool lacks = false;                  // whether rows or blocks may be missing there, as it said last
   /// How far its clock was ahead of this node's when it answered last; nullopt: not known yet.
   std::optional<std::int64_t> clock_ahead_ms = {};
-  std::uint64_t pongs = 0;          // that it has sent since this node started
-  std::uint64_t owes_us = 0;        // Pong::owes_you, as it said last
-  bool is_unasked = false;          // this node rests, and the peer has answered the last probe
+  std::uint64_t pongs = 0;               // that it has sent since this node started
+  std::uint64_t owes_us = 0;             // Pong::owes_you, as it said last
+  bool is_unasked = false;               // this node rests, and the peer has answered the last probe
   std::uint32_t format = kFormatNumber;  // as it said last; a peer with another one counts as away
 };
 

@@ -63,7 +63,7 @@ class Layout {
     return preference(shard).first(all ? hosts_ : replicas_ + roaming_.size());
   }
   bool keeps(NodeId node, ItemKind kind, Shard shard) const;
-  /// Whether releases before 0.6 gave `node` the rows of files of that partition (members/old_shares.h).
+  /// Whether earlier releases gave `node` the rows of files of that partition (members/old_shares.h).
   bool had_files(NodeId node, std::uint16_t partition) const {
     return keeps(node, ItemKind::kRow, file_order_.empty() ? partition : file_shard(partition));
   }

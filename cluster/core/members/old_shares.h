@@ -1,4 +1,4 @@
-// Fills a disk on which a release before 0.6 has kept only a share of the rows of files (Layout::had_files).
+// Fills a disk on which an earlier release has kept only a share of the rows of files (Layout::had_files).
 //
 // The owners stay the same, so reads and writes by quorum go on. The partitions that this host did not keep count as
 // incomplete, as on a damaged disk, and anti-entropy brings their rows. Each start marks them again, until one run has
