@@ -92,6 +92,21 @@ class Replacing(OneServer):
         self.has_the_files(self.server)
         self.is_well(self.server, office, remote)
 
+    def test_a_laptop_that_was_lost_with_the_server_is_not_called_a_server(self):
+        server, office, remote = self.hosts.all
+        self.begin(office, remote)
+        office.must("kinfs", "sync")
+        for host in (server, remote):
+            host.kill("kinfsd", "mount.kinfs")
+        wait_until(lambda: [h["name"] for h in office.status()["hosts"] if h["state"] == "up"] == [office.name], 30,
+                   office.status)
+        self.save(office, "report", b"unsent")
+        for name in ("server", "server", remote.name):
+            office.must("kinfs", "leave", "--lost", name, "--force")
+        self.assertEqual([host["name"] for host in office.status()["hosts"]], [office.name, "server"])
+        wait_until(lambda: b"has not reached server." in office.run("kinfs", "status").stdout, 30, office.status)
+        self.says(office.run("kinfs", "status"), ATTENTION, "has no server any more")
+
     def test_the_daily_backup_moves_along(self):
         _, self.new, laptop = self.hosts.all
         self.begin(laptop)

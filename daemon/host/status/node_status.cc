@@ -47,6 +47,12 @@ Status::Host shown_peer(const cluster::Node& node, const cluster::PeerView& peer
   return out;
 }
 
+/// Without a server no change of members ends, so a removed laptop stays a peer, and would pass for a server.
+bool is_removed_laptop(const cluster::LayoutHistory& layouts, NodeId host) {
+  const bool was_server = cluster::is_member(layouts.base(), host) && !layouts.base().roles.at(host).roams;
+  return layouts.is_vacant(layouts.head()) && !layouts.is_member(host) && !was_server;
+}
+
 std::vector<Status::Host> hosts_of(const cluster::Node& node, cluster::Time now, bool is_full) {
   std::vector<Status::Host> out;
   for (const auto& member : node.members()) {
@@ -57,7 +63,8 @@ std::vector<Status::Host> hosts_of(const cluster::Node& node, cluster::Time now,
     own.full = is_full;
   }
   for (const auto& peer : node.peers()) {
-    if (peer.member.node != node.self()) out.push_back(shown_peer(node, peer, now));
+    const auto host = peer.member.node;
+    if (host != node.self() && !is_removed_laptop(node.layouts(), host)) out.push_back(shown_peer(node, peer, now));
   }
   std::ranges::sort(out, {}, &Status::Host::name);
   return out;
