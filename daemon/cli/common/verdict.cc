@@ -6,12 +6,13 @@
 #include <algorithm>
 
 #include "daemon/cli/common/conflict_search.h"
+#include "daemon/cli/common/counts.h"
 #include "daemon/cli/common/meter.h"
 
 namespace kinfs::daemon {
 namespace {
 
-/// What a problem means for the files, the worst first.
+/// The harm that a problem does to the files, the worst first.
 enum class Harm : std::uint8_t {
   kLoss,
   kUnsent,
@@ -19,8 +20,6 @@ enum class Harm : std::uint8_t {
   kNone,     // a person should act, but no file depends on it now
   kPassing,  // it ends by itself
 };
-
-std::string count_of_files(std::uint64_t count) { return fmt::format("{} file{}", count, count == 1 ? "" : "s"); }
 
 /// Whether nothing keeps data from being copied between the hosts.
 bool copying_goes_on(const Status& s) {
@@ -76,7 +75,7 @@ std::string cause_words(const Problem& worst, const Status& s) {
     words = fmt::format("{}, and {}", missing->words, words);
     --others;
   }
-  return others == 0 ? words : fmt::format("{} (and {} more problem{})", words, others, others == 1 ? "" : "s");
+  return others == 0 ? words : fmt::format("{} (and {})", words, count_words(others, "more problem", "more problems"));
 }
 
 /// Returns the near host that this one has heard of last; null if there is no other near host.
@@ -98,7 +97,8 @@ std::string absence_words(const Status& s) {
 std::string unsent_headline(const Status& s, bool waits) {
   const auto& unsent = s.unsent;
   const bool is_one = unsent.files == 1 && !unsent.at_least;
-  const auto what = unsent.files == 0 ? "changes" : (unsent.at_least ? "at least " : "") + count_of_files(unsent.files);
+  const auto what =
+      unsent.files == 0 ? "changes" : (unsent.at_least ? "at least " : "") + count_words(unsent.files, "file", "files");
   if (!waits)
     return fmt::format("Your work is not safe yet: {} is sending {} to {}.", s.node.name, what, s.server_words());
   return fmt::format("Your work is not safe yet: {} on {} {} not reached {}.{}", what, s.node.name,
@@ -204,7 +204,7 @@ std::vector<std::string> notes_on(const Status& s) {
   }
   if (const auto& local = s.copies.local; local.files != 0) {
     out.push_back(fmt::format("Local folders hold {} ({}){}, on {} alone and without a history.",
-                              count_of_files(local.files), bytes_words(local.bytes),
+                              count_words(local.files, "file", "files"), bytes_words(local.bytes),
                               local.counting ? " as counted so far" : "", s.node.name));
   }
   if (s.conflicts.value_or(0) != 0) out.push_back(conflicts_words(static_cast<int>(*s.conflicts)) + ".");

@@ -4,8 +4,8 @@
 #include <fmt/ranges.h>
 
 #include "daemon/cli/common/copy_counts.h"
+#include "daemon/cli/common/counts.h"
 #include "daemon/cli/common/volume_lookup.h"
-#include "daemon/cli/state/counts.h"
 
 namespace kinfs::daemon {
 namespace {

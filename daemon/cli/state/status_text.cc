@@ -7,12 +7,12 @@
 #include <cstdlib>
 #include <vector>
 
+#include "daemon/cli/common/counts.h"
 #include "daemon/cli/common/host_status.h"
 #include "daemon/cli/common/lost_files.h"
 #include "daemon/cli/common/progress.h"
 #include "daemon/cli/common/thefts.h"
 #include "daemon/cli/common/verdict.h"
-#include "daemon/cli/state/counts.h"
 
 namespace kinfs::daemon {
 namespace {

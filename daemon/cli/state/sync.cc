@@ -9,6 +9,7 @@
 #include <vector>
 
 #include "daemon/cli/common/conflict_search.h"
+#include "daemon/cli/common/counts.h"
 #include "daemon/cli/common/host_status.h"
 #include "daemon/cli/common/lost_files.h"
 #include "daemon/cli/common/mounts.h"
@@ -16,7 +17,6 @@
 #include "daemon/cli/common/progress.h"
 #include "daemon/cli/common/session.h"
 #include "daemon/cli/common/waiting.h"
-#include "daemon/cli/state/counts.h"
 
 namespace kinfs::daemon {
 namespace {
