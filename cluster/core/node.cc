@@ -409,6 +409,11 @@ std::uint64_t Node::withheld() const { return parts_->disk.store.hint_count(kWit
 bool Node::is_stolen(const RowKey& key) const { return parts_->backlog.withholding.is_stolen(key); }
 bool Node::carries_stolen_rows() const { return parts_->backlog.withholding.is_active(); }
 bool Node::would_wait(const RowKey& key) const { return parts_->backlog.withholding.would_wait(key); }
+bool Node::has_unchecked_opening(const Bytes& partition_key) const {
+  const auto& all = parts_->guards.openings.all();
+  const auto next = all.lower_bound({partition_key, {}});
+  return next != all.end() && next->first.partition_key == partition_key;
+}
 void Node::set_waiting_rule(WaitingRule& rule) {
   parts_->backlog.withholding.set_rule(rule);
   parts_->guards.openings.start();

@@ -118,6 +118,8 @@ class Node {
   void set_waiting_rule(WaitingRule& rule);
   /// Whether a change of that row would wait.
   bool would_wait(const RowKey& key) const;
+  /// Whether the own row of that directory has an opening for which rows may be missing here (unchecked_openings.h).
+  bool has_unchecked_opening(const Bytes& partition_key) const;
   /// Whether this host roams, and has been given all rows.
   bool has_first_copy() const;
   RoomView room() const;

@@ -158,6 +158,7 @@ enum class PlantedBug : std::uint32_t {
   kShowWhileFilling,      // its host shows files without a quorum before it is complete
   kSendUnguarded,         // rows travel without the rights of the folders above them
   kOpenUnchecked,         // a host shows an opening as soon as it has it
+  kWitnessUnchecked,      // a history takes an opening for proof as soon as its host has it
   kOpenByQuorum,          // a read by quorum shows the openings of a host that was cut off
   kForgetLostNames,       // a start forgets the directories that have lost their names without a word
   kForgetSpared,          // a journal sends a row although it has spared some of its blocks

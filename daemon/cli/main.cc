@@ -396,6 +396,7 @@ void add_views(CLI::App& app, Words& w, Run& run) {
   s->add_flag("-v,--verbose", w.status.verbose, "also show addresses, counters, the disk and the traffic");
   s->add_flag("--json", w.status.json, "print one JSON object");
   s->add_flag("-w,--watch", w.status.watch, "show it anew every two seconds, with rates, until Ctrl-C");
+  s->add_flag("--dismiss-alarms", w.status.dismisses_alarms, "stop telling you of the mass changes so far");
   s->add_flag("--dismiss-forks", w.status.dismisses_forks, "stop naming the forked files that you have checked");
   s->add_flag("--dismiss-clones", w.status.dismisses_clones, "one of two machines with the same key is gone for good");
   s->callback([&] { run = [&] { return status(w.status, LocalSurprises()); }; });
@@ -491,17 +492,18 @@ void add_history(CLI::App& app, Words& w, Run& run) {
   r->add_option("PATH", w.restore.path, "a file or folder in a mount")->required()->check(is_word);
   r->add_option("--at", w.restore.at, "a snapshot, or a time such as 2h, '2 hours ago' or 'yesterday 18:00'")
       ->check(is_word);
+  r->add_option("--since", w.restore.since, "bring back all that was removed since this time, and replace nothing")
+      ->check(is_word)
+      ->excludes("--at");
   r->add_option("--to", w.restore.to, "put it at this path instead")->check(is_word);
   r->add_flag("--exact", w.restore.is_exact, "also remove the names that came later; the history keeps them")
       ->needs("--at")
       ->excludes("--to");
-  r->add_option("--until", w.restore.until, "leave the files that were changed after this time")
+  r->add_option("--until", w.restore.until, "with --at or --since: leave the changes after this time")
       ->check(is_word)
-      ->needs("--at")
       ->excludes("--to");
-  r->add_option("--host", w.restore.host, "leave the files that another host has written last")
+  r->add_option("--host", w.restore.host, "with --at or --since: leave the changes of other hosts")
       ->check(is_word)
-      ->needs("--at")
       ->excludes("--to");
   r->add_flag("--dry-run", w.restore.dry_run, "print the plan, and change nothing");
   r->add_option("--if-unchanged", w.restore.stamp, "only if the plan still has this stamp of --dry-run");

@@ -109,7 +109,7 @@ void Host::add_services(const Checkpoint& last) {
   add<HistoryHandover>(*this, env, FilePaths(store_, *index_));
   add<ReturnLog>(store_, client(), env, std::bind_front(&cluster::Node::reaped_until, &node_));
   add<SnapshotCare>(*history_, store_, client(), env);
-  add<WaitingRows>(node_, store_, *index_);
+  guards_ = &add<WaitingRows>(node_, store_, *index_);
   add<Withheld>(*this, *index_, client(), env);
   feed_ = &add<NameFeed>(store_, env, fs::ReadingHost{node_.self(), config_.name});
   add<Seeding>(*this, node_);
@@ -202,6 +202,8 @@ Task<Result<Unit>> Host::sync() {
 Result<void> Host::apply(Batch& batch) {
   for (const auto& one : services_) one.service->saving(batch);
   const auto before = index_ ? rows_before(store_, batch) : std::vector<Row>();
+  auto witnesses = guards_ != nullptr ? guards_->witnesses_for(batch, before) : std::vector<NodeId>();
+  if (config_.node.bug == cluster::PlantedBug::kWitnessUnchecked) std::ranges::fill(witnesses, node_.self());
   for (std::size_t i = 0; i < before.size(); ++i) {
     const auto& [key, row] = batch.rows[i];
     if (key.volume != kVolumeHome) continue;
@@ -209,7 +211,7 @@ Result<void> Host::apply(Batch& batch) {
   }
   for (const auto& one : services_) one.service->add_to(batch);
   if (index_ && (batch.meta || config_.node.bug != cluster::PlantedBug::kSkipRowIndex)) index_->add_to(batch, before);
-  auto done = history_ ? history_->apply(batch, before, platform_.env().wall_ns()) : store_.apply(batch);
+  auto done = history_ ? history_->apply(batch, before, platform_.env().wall_ns(), witnesses) : store_.apply(batch);
   if (!done) return done;
   for (const auto& one : services_) one.service->saved(batch);
   return {};

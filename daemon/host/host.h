@@ -31,6 +31,7 @@ class NameFeed;
 class RowIndex;
 class TreeCare;
 class UseKeeper;
+class WaitingRows;
 
 struct HostConfig {
   enum class Services : std::uint8_t {
@@ -146,6 +147,7 @@ class Host final : public NodeAccess {
   ConflictCare* conflicts_ = nullptr;
   NameFeed* feed_ = nullptr;
   UseKeeper* uses_ = nullptr;
+  WaitingRows* guards_ = nullptr;
   FreshAnswers fresh_answers_;
   std::unordered_map<std::uint64_t, Waiting> waiting_;  // for the node
   std::map<std::uint64_t, Reply> own_;                  // the services' requests and computations

@@ -59,6 +59,7 @@ bool changes_anything(const settle::Request& request) {
   return request.has_decision() || request.has_rule() || request.has_patterns() || request.has_beside() ||
          request.has_file_rules() || request.has_ends_own_files() || history.forgets() ||
          limits_of(history).changes() || history.has_create_snapshot() || history.has_remove_snapshot() ||
+         history.dismisses_mass_changes() ||
          (request.has_restore() && (!request.restore().only_plans() || request.restore().plan() != 0));
 }
 

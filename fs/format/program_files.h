@@ -33,6 +33,8 @@ struct ProgramFile {
     kBackup = 32,
     /// It may hold text of the file `*`, so `kinfs forget` takes it along. A person may have made a `*.bak`.
     kCopy = 64,
+    /// A compiler makes it, so its removal raises no alarm. The history keeps it like any other file.
+    kBuilt = 128,
   };
   /// A `*` stands for any text, and a last `?` for a letter from g to p: vim counts down from .swp.
   std::string_view pattern;
@@ -65,12 +67,21 @@ inline constexpr auto kProgramFiles = [] {
       {"shallow.lock", kLock}, {"wlock", kLock}, {"tmp_*", kTemporary},
       // Browsers
       {".parentlock", kLock}, {"SingletonLock", kLock}, {"SingletonSocket", kLock}, {"SingletonCookie", kLock},
+      // Compilers
+      {"*.o", kBuilt}, {"*.lo", kBuilt}, {"*.a", kBuilt}, {"*.la", kBuilt}, {"*.so", kBuilt}, {"*.ko", kBuilt},
+      {"*.d", kBuilt}, {"*.Po", kBuilt}, {"*.Plo", kBuilt}, {".*.cmd", kBuilt}, {"*.gch", kBuilt}, {"*.gcno", kBuilt},
+      {"*.gcda", kBuilt}, {"*.class", kBuilt}, {"*.pyc", kBuilt}, {"*.rlib", kBuilt}, {"*.rmeta", kBuilt},
+      {"*.hi", kBuilt}, {"*.beam", kBuilt}, {"*.elc", kBuilt},
       // Any program
       {"lock", kLock}, {"LOCK", kLock}, {".lock", kLock}, {"lockfile", kLock}, {"*.lck", kLock}, {"*.LCK", kLock},
       {"*.pid", kLock}, {"*.lock", kTemporary}, {"*.part", kTemporary}, {"*.dpkg-new", kTemporary},
       {".tmp*", kTemporary}});
 }();
 // clang-format on
+/// Only tools make these folders. People choose names such as build, out and target for their own files too.
+inline constexpr std::array kCacheNames{
+    ".cache",        ".dart_tool",  ".gradle",     ".mypy_cache", ".next", ".nox",       ".nuxt",       ".parcel-cache",
+    ".pytest_cache", ".ruff_cache", ".svelte-kit", ".tox",        ".venv", ".zig-cache", "__pycache__", "node_modules"};
 /// vim tries whether it may write to a folder with an empty file of this name.
 inline constexpr std::string_view kVimProbeName = "4913";
 

@@ -51,4 +51,10 @@ inline std::optional<FileUnit> unit_of(const std::string& path, const std::funct
   return std::nullopt;
 }
 
+/// Whether a directory of this name is a repository. `has` tells the names in it.
+inline bool is_repository(const std::string& name, const std::function<bool(const std::string&)>& has) {
+  const auto unit = unit_of(name + "/", [&](const std::string& path) { return has(path.substr(name.size() + 1)); });
+  return unit && unit->kind != FileUnit::Kind::kDatabase;
+}
+
 }  // namespace kinfs::fs

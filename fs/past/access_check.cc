@@ -29,10 +29,10 @@ bool has_order(const PastVersion& record, const PastMoment& moment) {
   });
 }
 
-/// Returns the key of the witness among the stamps, if `folder` has all of its records from that moment on.
-std::optional<std::string> witness_in(const PastFolder& folder, const PastMoment& moment) {
-  if (auto former = former_keeper(moment.witness); moment.stamps.contains(former)) return former;
-  const auto* bound = folder.bound_of(moment.witness);
+/// Returns the key of `witness` among the stamps, if `folder` has all of its records from that moment on.
+std::optional<std::string> key_of_witness(NodeId witness, const PastFolder& folder, const PastMoment& moment) {
+  if (auto former = former_keeper(witness); moment.stamps.contains(former)) return former;
+  const auto* bound = folder.bound_of(witness);
   const auto own = bound != nullptr ? moment.stamps.find(bound->keeper) : moment.stamps.end();
   if (own == moment.stamps.end() || static_cast<std::int64_t>(own->second) < bound->went_ns) return std::nullopt;
   return own->first;
@@ -86,9 +86,9 @@ bool PastAccessCheck::was_always_open(const DirectoryId& id, const PastFolder& f
   });
 }
 
-bool PastAccessCheck::was_open_on_witness(const DirectoryId& id, const PastFolder& folder,
-                                          const PastMoment& moment) const {
-  const auto witness = witness_in(folder, moment);
+bool PastAccessCheck::was_open_on_witness(const DirectoryId& id, const PastFolder& folder, const PastMoment& moment,
+                                          NodeId host) const {
+  const auto witness = key_of_witness(host, folder, moment);
   if (!witness) return false;
   std::map<EventId, const PastVersion*> went_later;
   bool may_still_be_closed = false;
@@ -97,7 +97,7 @@ bool PastAccessCheck::was_open_on_witness(const DirectoryId& id, const PastFolde
     may_still_be_closed |= !record.stamps.contains(*witness) && !is_open(id, record);
   }
   if (went_later.empty()) {  // the witness has had the same rights ever since
-    const auto* bound = folder.bound_of(moment.witness);
+    const auto* bound = folder.bound_of(host);
     return bound != nullptr && bound->keeper == *witness ? is_open(id, *bound) : !may_still_be_closed;
   }
   return std::ranges::all_of(went_later, [&](const auto& one) {
@@ -114,7 +114,8 @@ bool PastAccessCheck::was_open(const DirectoryId& id, const FolderPtr& folder, c
     if (chain_of(id, versions).has_gap()) with_gaps_.insert(folder);
     if (!was_always_open(id, *folder)) once_closed_.insert(folder);
   }
-  if (once_closed_.contains(folder) && moment.witness != kWitnessNotNoted && !was_open_on_witness(id, *folder, moment))
+  const auto proves = [&](NodeId witness) { return was_open_on_witness(id, *folder, moment, witness); };
+  if (once_closed_.contains(folder) && !moment.witnesses.empty() && std::ranges::none_of(moment.witnesses, proves))
     return false;
   const auto has_rows = [&](const auto& kept) { return folder->is_kept_by(kept.first); };
   const auto is_placed = [&](const auto& one) {
@@ -150,11 +151,14 @@ Task<Result<std::vector<DirectoryId>>> PastAccessCheck::unplaced_parents(Directo
   for (const auto& move : folder->place().moves) {
     auto parent = co_await folder_after(move.parent, moment);
     if (!parent) co_return pass(std::move(parent));
-    const auto witness = witness_in(**parent, moment);
-    const auto is_missed = [&](const auto& one) {
-      return one.second.fate != Fate::kLive && points_to(one.second, id) && !one.second.stamps.contains(*witness);
+    const auto can_tell = [&](NodeId host) {
+      const auto witness = key_of_witness(host, **parent, moment);
+      return witness && std::ranges::none_of((*parent)->versions(move.name), [&](const auto& one) {
+               return one.second.fate != Fate::kLive && points_to(one.second, id) &&
+                      !one.second.stamps.contains(*witness);
+             });
     };
-    if (!witness || std::ranges::any_of((*parent)->versions(move.name), is_missed)) out.push_back(move.parent);
+    if (std::ranges::none_of(moment.witnesses, can_tell)) out.push_back(move.parent);
   }
   co_return out;
 }
@@ -195,7 +199,7 @@ Task<Result<std::vector<DirectoryId>>> PastAccessCheck::parents_at(DirectoryId i
     }
     out.push_back(next.second);
   }
-  if (moment.witness == kWitnessNotNoted) co_return out;
+  if (moment.witnesses.empty()) co_return out;
   auto unplaced = co_await unplaced_parents(id, folder, moment);
   if (!unplaced) co_return unplaced;
   out.insert(out.end(), unplaced->begin(), unplaced->end());

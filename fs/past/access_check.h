@@ -8,8 +8,9 @@
 // which each host took the versions into its history. No clock changes that order. If a folder may have been closed at
 // a point that has no place in that order, it counts as closed.
 //
-// Rows overtake each other, so only the order of one host is a proof: that of the *witness*, on which the version was
-// ended. Without its history, the folders above must always have been open, at each place that they have had.
+// Rows overtake each other, so only the order of a *witness* is a proof. That is the host on which the version was
+// ended, or one on which all openings above had counted before (fs/format/openings.h). Without the history of a
+// witness, the folders above must always have been open, at each place that they have had.
 //
 // A snapshot has no such order, and nothing else tells whether a removal came before the chmod(2) of a folder. So it
 // shows a removed name only if the folders above have been open ever since the snapshot.
@@ -43,8 +44,9 @@ class PastAccessCheck {
   RightsChain chain_of(const DirectoryId& id, const PastFolder::Versions& versions) const;
   std::vector<Span> spans_of(const DirectoryId& id, const PastFolder& folder) const;
   bool was_always_open(const DirectoryId& id, const PastFolder& folder) const;
-  bool was_open_on_witness(const DirectoryId& id, const PastFolder& folder, const PastMoment& moment) const;
-  /// Returns the parents of a moved directory of which the witness cannot tell whether it was in them.
+  bool was_open_on_witness(const DirectoryId& id, const PastFolder& folder, const PastMoment& moment,
+                           NodeId host) const;
+  /// Returns the parents of a moved directory of which no witness can tell whether it was in them.
   Task<Result<std::vector<DirectoryId>>> unplaced_parents(DirectoryId id, FolderPtr folder, const PastMoment& moment);
   bool was_open(const DirectoryId& id, const FolderPtr& folder, const PastMoment& moment);
   /// Returns the parents that the directory had by the time and by each order; none if they are not known.

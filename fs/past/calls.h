@@ -2,6 +2,7 @@
 // verb of the question tells them apart. PastQuestion::Verb says what each means. Pure functions.
 #pragma once
 
+#include "fs/past/mass_change.h"
 #include "fs/past/records.h"
 #include "fs/past/returns.h"
 
@@ -42,6 +43,7 @@ using PastForgetCall = PastCall<PastQuestion::Verb::kForget, std::vector<std::st
 using PastNamesCall = PastCall<PastQuestion::Verb::kNames, std::vector<DirectoryName>>;
 using PastReturnsCall = PastCall<PastQuestion::Verb::kReturns, Returns>;
 using PastMassChangesCall = PastCall<PastQuestion::Verb::kMassChanges, std::vector<MassChange>>;
+using PastDismissCall = PastCall<PastQuestion::Verb::kDismiss, std::vector<MassChange>>;
 using PastRemovalsCall = PastCall<PastQuestion::Verb::kRemovals, std::vector<std::vector<DirectoryName>>>;
 
 }  // namespace kinfs::fs

@@ -101,7 +101,7 @@ std::int64_t rights_set_ns(const DirectoryAttributes& attributes) {
 std::optional<PastMoment> last_moment(const PastVersion& one, const PastVersion& other) {
   const auto& first = other.went_ns < one.went_ns ? other : one;
   if (first.fate == Fate::kLive) return std::nullopt;
-  return PastMoment{first.went_ns - 1, first.stamps, first.witness};
+  return PastMoment{first.went_ns - 1, first.stamps, first.witnesses};
 }
 
 bool has_same_rights(const DirectoryAttributes& a, const DirectoryAttributes& b) {
@@ -223,6 +223,7 @@ void PastFolder::add_past(PastVersion version) {
   if (version.fate == Fate::kEarly) arrivals_[{version.name, version.version.event}].add(version);
   if (version.fate > Fate::kOrphaned) return;
   if (version.fate != Fate::kLive) departures_[{version.version.event, version.version.time_ns}].add(version);
+  if (version.witness != kWitnessNotNoted) version.witnesses.insert(version.witness);
   if (version.is_gap()) version.version.value = version.stub;
   if (version.stat != PartitionStat{}) add_stat(version.stat);
   if (!version.name.empty() && version.was_in_row()) add_stat(stat_of(version.version));
@@ -240,8 +241,8 @@ void PastFolder::add_past(PastVersion version) {
   if (kept.fate != Fate::kLive && version.fate != Fate::kLive && end(version) < end(kept))
     std::tie(kept.fate, kept.went_ns, kept.from) = std::tie(version.fate, version.went_ns, version.from);
   kept.stamps.merge(version.stamps);
-  if (version.witness != kWitnessNotNoted && (kept.witness == kWitnessNotNoted || kept.witness == NodeId{}))
-    kept.witness = version.witness;
+  kept.witnesses.merge(version.witnesses);
+  if (kept.ended_on.empty()) kept.ended_on = std::move(version.ended_on);
   std::ranges::move(version.removed_on, std::back_inserter(kept.removed_on));
   if (kept.names.empty()) kept.names = std::move(version.names);
   kept.has_unknown_end |= version.has_unknown_end;

@@ -28,7 +28,7 @@ struct PastRights {
 struct PastMoment {
   std::int64_t time_ns = 0;
   std::map<std::string, std::uint64_t> stamps;
-  NodeId witness = kWitnessNotNoted;
+  std::set<NodeId> witnesses;  // none in old data, and for a moment at which no version went
 };
 /// Returns the last moment at which both were there; nullopt if they still are.
 std::optional<PastMoment> last_moment(const PastVersion& one, const PastVersion& other);

@@ -343,7 +343,9 @@ Task<Result<HistoryState>> PastReader::state(HistoryLimits limits, std::int64_t 
   return call<PastStateCall>({.stamp = static_cast<std::uint64_t>(since_ns), .limits = limits});
 }
 
-Task<Result<std::vector<MassChange>>> PastReader::mass_changes() { return call<PastMassChangesCall>({}); }
+Task<Result<std::vector<MassChange>>> PastReader::mass_changes(std::optional<std::uint32_t> dismissed_by) {
+  return dismissed_by ? call<PastDismissCall>({.stamp = *dismissed_by}) : call<PastMassChangesCall>({});
+}
 
 Task<Result<std::vector<std::vector<DirectoryName>>>> PastReader::removals() { return call<PastRemovalsCall>({}); }
 

@@ -14,6 +14,7 @@
 
 #include "client/client.h"
 #include "fs/past/folder.h"
+#include "fs/past/mass_change.h"
 #include "fs/past/returns.h"
 #include "fs/past/snapshots.h"
 #include "fs/rows/env.h"
@@ -50,7 +51,8 @@ class PastReader {
   /// Returns the entry with its content. Fails with kNotFound if the version has left the history.
   Task<Result<Entry>> whole(DirectoryId directory, PastVersion record);
   Task<Result<HistoryState>> state(HistoryLimits limits, std::int64_t since_ns);
-  Task<Result<std::vector<MassChange>>> mass_changes();
+  /// With `dismissed_by`, first notes that this user wants no alarm for any of them.
+  Task<Result<std::vector<MassChange>>> mass_changes(std::optional<std::uint32_t> dismissed_by);
   /// See PastQuestion::Verb::kRemovals. Asks only the own daemon.
   Task<Result<std::vector<std::vector<DirectoryName>>>> removals();
   /// Returns the names that may lead to a live directory; none if no host in reach can tell.

@@ -8,6 +8,7 @@
 #include <limits>
 #include <map>
 #include <optional>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -88,9 +89,12 @@ struct PastVersion {
   std::vector<FormerStamp> former_stamps;
   /// If the keeper has the record from another host: the keeper's last stamp at that moment.
   std::uint64_t adopted_at = 0;
-  /// The host that coordinated the put which ended the version; NodeId{} if that is unknown. In a bound: the
-  /// keeper. The first page begins with one, whose version has the keeper's attributes of the directory as its value.
+  /// A host whose order of changes is a proof for this version (access_check.h); NodeId{} if none is known. In a bound:
+  /// the keeper. The first page begins with one, whose version has the keeper's attributes of the directory as its
+  /// value.
   NodeId witness = kWitnessNotNoted;
+  std::set<NodeId> witnesses;  // that the records of all hosts name; not stored
+  std::string ended_on;        // the name of the host that has removed or moved the file; empty if that is unknown
   static constexpr int kFirstFields = 12;
 
   bool is_gap() const { return !stub.empty(); }
@@ -103,7 +107,7 @@ struct PastVersion {
   static auto fields(auto& v) {
     return std::tie(v.name, v.version, v.fate, v.went_ns, v.size, v.uid, v.stat.last_hlc.value, v.stat.last_time_ns,
                     v.from.first, v.from.second, v.stamp, v.is_abridged, v.has_unknown_end, v.received_ns, v.stub,
-                    v.is_text, v.names, v.former_stamps, v.adopted_at, v.witness);
+                    v.is_text, v.names, v.former_stamps, v.adopted_at, v.witness, v.ended_on);
   }
 };
 
@@ -187,6 +191,7 @@ struct PastQuestion {
     kMassChanges = 8,  // with the recent ones, each a MassChange
     kReturns = 9,      // with the Returns of `file` that the host has not put yet
     kRemovals = 10,    // with the ways (MassChange::way) to the live directories that have lost a name lately
+    kDismiss = 11,     // as kMassChanges, once the user with the number `stamp` has dismissed them
   };
   Verb verb = Verb::kHosts;
   std::string host;  // that is to answer; empty: the receiver
@@ -206,19 +211,6 @@ struct PastQuestion {
 struct DirectoryName {
   NamePlace place;
   static auto fields(auto& v) { return std::tie(v.place.first, v.place.second); }
-};
-
-/// One host has removed or overwritten many files without a pause.
-struct MassChange {
-  std::string host;
-  std::int64_t began_ns = 0, ended_ns = 0, noticed_ns = 0;
-  std::uint64_t removed = 0, overwritten = 0, moved = 0;
-  /// The directories from a top down to the lowest one that has all these files, each with its own name.
-  std::vector<DirectoryName> way;
-  DirectoryName sample;  // one of the files
-  static auto fields(auto& v) {
-    return std::tie(v.host, v.began_ns, v.ended_ns, v.noticed_ns, v.removed, v.overwritten, v.moved, v.way, v.sample);
-  }
 };
 
 struct HistoryState {

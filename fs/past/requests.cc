@@ -86,14 +86,34 @@ Task<Result<Unit>> answer_snapshots(PastTree& tree, const settle::HistoryCall& c
   co_return Unit{};
 }
 
-Task<Result<Unit>> list_mass_changes(PastTree& tree, const Viewer& viewer, settle::History* out) {
-  auto all = co_await tree.reader().mass_changes();
+/// Returns the alarm for the folders of `change` that the user may list.
+Task<Result<std::optional<MassChange>>> alarm_of_user(PastTree& tree, MassChange change, const Viewer& viewer) {
+  std::optional<MassChange> out = change;
+  if (!change.places.empty()) {
+    for (auto& place : std::exchange(change.places, {})) {
+      auto may = co_await may_walk(tree, place.way, viewer, R_OK);
+      if (!may) co_return pass(std::move(may));
+      if (*may) change.places.push_back(std::move(place));
+    }
+    out = alarm_for(std::move(change));
+  }
+  if (!out) co_return out;
+  auto may = co_await may_walk(tree, out->way, viewer, R_OK);
+  if (!may) co_return pass(std::move(may));
+  out->sample = {};
+  out->dismissed_by.clear();
+  if (!*may) out.reset();
+  co_return out;
+}
+
+Task<Result<Unit>> list_mass_changes(PastTree& tree, bool dismisses, const Viewer& viewer, settle::History* out) {
+  auto all = co_await tree.reader().mass_changes(dismisses ? std::optional(viewer.uid()) : std::nullopt);
   if (!all) co_return pass(std::move(all));
   for (auto& one : *all) {
-    auto may = co_await may_walk(tree, one.way, viewer, R_OK);
-    if (!may) co_return pass(std::move(may));
-    one.sample = {};
-    if (*may) out->add_mass_changes(pack(one));
+    if (std::ranges::count(one.dismissed_by, viewer.uid()) != 0) continue;
+    auto alarm = co_await alarm_of_user(tree, std::move(one), viewer);
+    if (!alarm) co_return pass(std::move(alarm));
+    if (*alarm) out->add_mass_changes(pack(**alarm));
   }
   co_return Unit{};
 }
@@ -154,7 +174,8 @@ Task<Result<settle::History>> answer_history_call(PastTree& tree, std::uint64_t 
     if (!done) co_return pass(std::move(done));
   }
   auto listed = co_await answer_snapshots(tree, call, viewer, &out);
-  if (listed && call.lists_mass_changes()) listed = co_await list_mass_changes(tree, viewer, &out);
+  if (listed && call.lists_mass_changes())
+    listed = co_await list_mass_changes(tree, call.dismisses_mass_changes(), viewer, &out);
   if (listed && call.lists_removals()) listed = co_await list_removals(tree, viewer, &out);
   if (!listed) co_return pass(std::move(listed));
   if (call.calls_hosts()) {

@@ -32,11 +32,6 @@ bool is_logged_database(const Thing& database, const Thing& log) {
          (log.record == nullptr || (log.record->is_abridged ? !log.record->is_text : may_be_log(log.entry)));
 }
 
-bool is_repository(const std::string& name, const std::function<bool(const std::string&)>& has) {
-  const auto unit = unit_of(name + "/", [&](const std::string& path) { return has(path.substr(name.size() + 1)); });
-  return unit && unit->kind != FileUnit::Kind::kDatabase;
-}
-
 Task<Result<FolderPtr>> Archive::folder(const DirectoryId& id, const State& state) {
   const auto key = std::pair(id, state.snapshot);
   if (!folders_.contains(key)) {

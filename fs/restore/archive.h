@@ -76,7 +76,5 @@ inline const Archive::State kPresent;
 PastRights rights_in(const PastFolder& folder, const DirectoryId& id, std::int64_t time_ns);
 /// Whether the contents of two files fit the names of a database and its log.
 bool is_logged_database(const Thing& database, const Thing& log);
-/// Whether a directory of this name is a repository. `has` tells the names in it.
-bool is_repository(const std::string& name, const std::function<bool(const std::string&)>& has);
 
 }  // namespace kinfs::fs

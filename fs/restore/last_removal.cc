@@ -70,6 +70,7 @@ struct LastRemoval {
 
   bool is_in(const Wanted& one) {
     if (removed_ns(one) < began_ns || removed_ns(one) > std::max(end_ns, removals.now_ns + kMostLagNs)) return false;
+    if (!is_meant_end(*removals.call, *one.named)) return false;
     oldest_ns = std::min(oldest_ns, one.named->from_ns);
     return true;
   }
@@ -84,6 +85,7 @@ bool keep_last_removal(const Removals& removals, WantedTree* tree) {
   std::vector times_ns{end_ns};
   std::ranges::copy_if(removals.times_ns, std::back_inserter(times_ns), [&](auto time_ns) { return time_ns < end_ns; });
   last.began_ns = end_ns == 0 ? kNeverNs : last_removal_began(std::move(times_ns));
+  if (removals.call->has_since_ns()) last.began_ns = std::max<std::int64_t>(removals.call->since_ns(), 1);
   for (auto left = names_from(tree->top); !left.empty(); left.pop_back()) {
     auto& one = *left.back();
     if (!one.is_directory()) continue;
@@ -98,6 +100,11 @@ bool keep_last_removal(const Removals& removals, WantedTree* tree) {
       tree->lines.push_back(restore_line(kind, path, kLocalHasNoPast));
   }
   return std::max(last.began_ns - kRemovalPauseNs, last.oldest_ns) < removals.known_since_ns;
+}
+
+bool is_meant_end(const settle::RestoreCall& call, const PastVersion& named) {
+  return (!call.has_until_ns() || named.went_ns <= call.until_ns()) &&
+         (call.host().empty() || named.ended_on.empty() || named.ended_on == call.host());
 }
 
 /// SQLite removes a journal right after it has written the commit, which that journal would take back.

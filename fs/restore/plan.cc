@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "fs/merge/units.h"
+#include "fs/restore/last_removal.h"
 #include "fs/restore/planner.h"
 
 namespace kinfs::fs {
@@ -50,7 +51,10 @@ RestoreStep& Planner::add(RestoreStep::Kind kind, const Spot& spot, const Wanted
                                                    .wanted_id = one != nullptr ? one->id() : Digest128{},
                                                    .unit = spot.unit,
                                                    .is_of_database = spot.is_of_database});
-  if (is_meant(spot, one)) meant_units_.insert(spot.unit);
+  const bool is_chosen = is_meant(spot, one);
+  if (is_chosen) meant_units_.insert(spot.unit);
+  if (!is_chosen && spot.now && !spot.unit.empty() && (!spot.now->is_directory() || one == nullptr))
+    later_units_.insert(spot.unit);
   step.line = line;
   if (!spot.now) return step;
   step.expected = spot.now->named->version.event;
@@ -102,7 +106,15 @@ void Planner::list_for_copy() {
 
 bool Planner::is_meant(const Spot& spot, const Wanted* one) const {
   const auto until_ns = call.has_until_ns() ? call.until_ns() : kNeverNs;
-  if (!spot.now) return one == nullptr || one->named == nullptr || one->named->went_ns <= until_ns;
+  if (!spot.now) {
+    if (one == nullptr || one->named == nullptr || is_meant_end(call, *one->named)) return true;
+    // Another host may have removed the empty folder afterwards.
+    bool has_meant_name = false;
+    for_all_names(*one, [&](const Wanted& below) {
+      has_meant_name |= below.named != nullptr && below.named->fate != Fate::kLive && is_meant_end(call, *below.named);
+    });
+    return has_meant_name;
+  }
   const auto& last = spot.now->record != nullptr && spot.now->record->from_ns > spot.now->named->from_ns
                          ? spot.now->record
                          : spot.now->named;
@@ -347,6 +359,10 @@ Task<Result<RestorePlan>> Planner::run() {
   }
   if (done) done = co_await remove_later(0);
   if (!done) co_return pass(std::move(done));
+  for (const auto& unit : later_units_) {
+    if (meant_units_.erase(unit) != 0)
+      leave({.path = unit}, nullptr, "it has changes that --until or --host keeps; without them, it goes back whole");
+  }
   std::erase_if(out_.steps,
                 [&](const RestoreStep& step) { return !step.unit.empty() && !meant_units_.contains(step.unit); });
   out_.drop_blocked();

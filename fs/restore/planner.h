@@ -40,7 +40,8 @@ class Planner : PlanInput {
   /// Notes that the name stays as it is. Returns false.
   bool leave(const Spot& spot, const Wanted* one, const std::string& why, Line::Kind kind = Line::REFUSED);
   void list_for_copy();
-  /// Whether --until and --host let the name change. One such name in a unit brings all of it back.
+  /// Whether --until and --host let the name change. One such name in a unit brings all of it back, unless that
+  /// would take another change back.
   bool is_meant(const Spot& spot, const Wanted* one) const;
   Task<Result<bool>> is_moved_in(const Spot& spot, const Wanted& one);
   bool may_bring(const Spot& spot, const Wanted& one);
@@ -75,7 +76,7 @@ class Planner : PlanInput {
   std::map<Digest128, Spot> movable_;  // by id: the present names below the path
   std::set<RowId> taken_, moved_;      // present names that the plan has dealt with, and those that it moves away
   std::vector<std::pair<Spot, EventId>> later_;  // with the version that the name had
-  std::set<std::string> meant_units_;
+  std::set<std::string> meant_units_, later_units_;  // with a name that is_meant(); with a present one that is not
   std::set<std::string> told_paths_;      // of WantedTree::lines
   std::map<DirectoryId, Linked> linked_;  // by body
 };

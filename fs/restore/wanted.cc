@@ -475,6 +475,7 @@ Task<Result<WantedTree>> WantedFinder::run() {
   bool may_lack = known_ns > state_.time_ns;
   if (state_.is_removed) {
     removals_.now_ns = past_.env().wall_ns();
+    removals_.call = &call_;
     if (folder->only) keep_only(names.back(), folder);
     may_lack = keep_last_removal(removals_, &out_);
     if (out_.top.children.empty() && removals_.local_folders.empty())

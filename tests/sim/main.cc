@@ -131,6 +131,7 @@ const std::map<std::string, PlantedBug> kBugs{
     {"send-unguarded", PlantedBug::kSendUnguarded},
     {"open-unchecked", PlantedBug::kOpenUnchecked},
     {"open-by-quorum", PlantedBug::kOpenByQuorum},
+    {"witness-unchecked", PlantedBug::kWitnessUnchecked},
     {"forget-spared", PlantedBug::kForgetSpared},
     {"send-carried-too", PlantedBug::kSendCarriedToo},
     {"forget-lost-names", PlantedBug::kForgetLostNames},

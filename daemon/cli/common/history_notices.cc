@@ -5,6 +5,8 @@
 #include "daemon/cli/common/conflict_search.h"
 #include "daemon/cli/common/meter.h"
 #include "daemon/cli/common/past_path.h"
+#include "daemon/cli/common/volume_lookup.h"
+#include "fs/past/mass_change.h"
 #include "fs/past/snapshots.h"
 #include "fs/past/times.h"
 
@@ -57,16 +59,23 @@ std::vector<MassNotice> mass_notices(const std::string& mount) {
       if (files > 0) deeds.push_back(fmt::format("{} {} file{}", deed, files, files == 1 ? "" : "s"));
     }
     // Without --exact, files that were renamed too would stay beside their earlier versions.
-    const auto undo =
-        fmt::format("kinfs restore {}--at {} --until {} --host {} {}", one->moved > 0 ? "--exact " : "",
-                    fs::exact_time(one->began_ns - fs::kMillisecondNs),
-                    fs::exact_time(one->ended_ns + fs::kRemovalPauseNs), pasteable(one->host), pasteable(path));
+    const auto* how = one->moved > 0 ? "--exact --at" : one->overwritten > 0 ? "--at" : "--since";
+    const auto undo = fmt::format(
+        "kinfs restore {} {} --until {} --host {} {}", how, fs::exact_time(one->began_ns - fs::kMillisecondNs),
+        fs::exact_time(one->ended_ns + fs::kRemovalPauseNs), pasteable(one->host), pasteable(path));
     out.push_back({fmt::format("{} {}", one->host, one->began_ns), path,
                    fmt::format("{} {} in {} at {}", printable(one->host), fmt::join(deeds, " and "), pasteable(path),
                                fs::local_time(one->began_ns)),
                    undo});
   }
   return out;
+}
+
+Result<void> dismiss_alarms(const std::string& mount) {
+  settle::HistoryCall call;
+  call.set_lists_mass_changes(true);
+  call.set_dismisses_mass_changes(true);
+  return ask_past(mount + "/" + fs::kPastFolder, call).map([](const PastAnswer&) {});
 }
 
 void add_history_notices(Status& status) {
@@ -78,16 +87,17 @@ void add_history_notices(Status& status) {
                     "{}; see `kinfs history`",
                     history.days, fs::as_local_time(history.complete_since.value_or("-"))));
   }
-  std::size_t shown = 0;
+  std::set<std::string> volumes;
   bool tells_of_room = history.disk_short;
   const auto mass_changes = history.mass_changes;
   for (const auto& mount : items_of(status.mounts)) {
     if (mount.state != Status::Mount::State::kUp) continue;
     if (std::exchange(tells_of_room, false)) add_room_notice(mount.directory, notices);
     if (history.disk_short) add_snapshot_notices(mount.directory, notices);
-    for (const auto& one : shown < mass_changes ? mass_notices(mount.directory) : std::vector<MassNotice>()) {
-      notices.push_back(fmt::format("{}; to undo that, run `{}`", one.words, one.undo));
-      ++shown;
+    if (mass_changes == 0 || !volumes.insert(volume_at(mount.directory)).second) continue;
+    for (const auto& one : mass_notices(mount.directory)) {
+      notices.push_back(
+          fmt::format("{}; to undo that, run `{}`. If it was meant, run `{}`", one.words, one.undo, kDismissCommand));
     }
   }
   if (mass_changes > 0 && items_of(status.mounts).empty())

@@ -217,12 +217,19 @@ Result<settle::Restoring> restore_plan(const RestoreOptions& options, const Past
                                     " is not a time in the past, nor a snapshot; write it as '2 hours ago', 'yesterday "
                                     "18:00' or '2026-03-01 09:30', or see `kinfs snapshot list`");
   }
+  if (const auto since_ns = typed_time(options.since, path, now_ns); since_ns && *since_ns <= now_ns) {
+    call.set_since_ns(*since_ns);
+  } else if (!options.since.empty()) {
+    return fail(Errc::kInvalid, pasteable(options.since) + " is not a time in the past; write it as '2 hours ago'");
+  }
   if (const auto until_ns = typed_time(options.until, path, now_ns);
-      until_ns && call.has_at_ns() && *until_ns > call.at_ns()) {
+      until_ns && (call.has_at_ns() || call.has_since_ns()) && *until_ns > std::max(call.at_ns(), call.since_ns())) {
     call.set_until_ns(*until_ns);
   } else if (!options.until.empty()) {
-    return fail(Errc::kInvalid, pasteable(options.until) + " is not a time after the time of --at");
+    return fail(Errc::kInvalid, pasteable(options.until) + " is not a time after the time of --at or --since");
   }
+  if (!options.host.empty() && call.state_case() == settle::RestoreCall::STATE_NOT_SET)
+    return fail(Errc::kInvalid, "--host requires --at or --since");
   call.set_host(options.host);
   call.set_path(path.below);
   call.set_is_exact(options.is_exact);

@@ -13,7 +13,7 @@ struct RestoreOptions {
   std::string to;         // empty: in place
   bool is_exact = false;  // names that came after `at` go
   bool dry_run = false;
-  std::string until, host;  // see RestoreCall
+  std::string since, until, host;  // see RestoreCall
   std::string stamp;        // if it is not empty, the plan must have it
 };
 

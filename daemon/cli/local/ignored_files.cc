@@ -15,6 +15,7 @@
 #include "daemon/cli/local/local.h"
 #include "fs/format/cache_marks.h"
 #include "fs/format/path_pattern.h"
+#include "fs/format/program_files.h"
 #include "fs/format/rule_chain.h"
 #include "fs/merge/siblings.h"
 #include "storage/base/printable.h"
@@ -24,11 +25,6 @@ namespace kinfs::daemon {
 namespace {
 
 constexpr NodeId kSearchingHost{1};  // a host that is about to join has no id yet
-
-/// Only tools make these. People choose names such as build, out and target for their own files too.
-constexpr std::array kCacheNames{".cache", ".dart_tool",    ".gradle",       ".mypy_cache", ".next",       ".nox",
-                                 ".nuxt",  ".parcel-cache", ".pytest_cache", ".ruff_cache", ".svelte-kit", ".tox",
-                                 ".venv",  ".zig-cache",    "__pycache__",   "node_modules"};
 
 std::string start_of_cache_tag(const OpenPath& folder) {
   if (const auto st = folder.status(fs::kCacheTagName); !st || !S_ISREG(st->st_mode)) return {};
@@ -56,7 +52,7 @@ bool speaks_of_caches(const std::string& pattern) {
   const bool is_exception = pattern.starts_with('!');
   const std::filesystem::path parts(pattern.substr(is_exception ? 1 : 0));
   return std::any_of(parts.begin(), parts.end(), [&](const std::filesystem::path& part) {
-    return std::ranges::any_of(kCacheNames, [&](const char* name) {
+    return std::ranges::any_of(fs::kCacheNames, [&](const char* name) {
       return is_exception ? ::fnmatch(part.c_str(), name, 0) == 0 : part.native() == name;
     });
   });
@@ -274,7 +270,7 @@ std::optional<Scope> IgnoredSearch::keep_single(const OpenPath& folder, const st
   if (level.own.deciding(name, scope == Scope::kThisHost ? kSearchingHost : fs::kAllHosts) != nullptr)
     return std::nullopt;
   const bool is_cache =
-      std::ranges::count(kCacheNames, name) != 0 || folder.open_folder(name).map(has_cache_mark).value_or(false);
+      std::ranges::count(fs::kCacheNames, name) != 0 || folder.open_folder(name).map(has_cache_mark).value_or(false);
   // The patterns above a trash do not reach into it.
   if ((choice_.caches && is_cache) || choice_.folders.contains(path + "/") ||
       (choice_.all_lines && is_in_trash(path))) {

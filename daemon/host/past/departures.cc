@@ -122,6 +122,8 @@ std::optional<Departure> departure_of_file(const fs::NamePlace& place, const Ver
   Departure out{{name, old, heir.fate, went_ns, entry->size, entry->uid}};
   out.record.witness = witness_of(old, heir);
   if (heir.fate != fs::Fate::kReplaced) note_end(after, &out.record);
+  if (heir.fate != fs::Fate::kReplaced && heir.version != nullptr && !heir.facts.went)
+    out.record.ended_on = heir.version->host;
   const bool has_next = heir.version != nullptr && !heir.version->tombstone;
   const auto next = has_next ? fs::decode_entry(heir.version->value).value_or(*entry) : *entry;
   out.may_be_thinned = may_be_thinned && next.mtime_ns >= entry->mtime_ns;  // the copy of an old file is no edit

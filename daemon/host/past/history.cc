@@ -51,6 +51,7 @@ bool read_fate(PastArrival& arrival) {
   one.record.stamp = record.stamp;
   one.record.stat = record.stat;
   one.record.received_ns = record.received_ns;
+  if (record.witness != fs::kWitnessNotNoted) one.record.witness = record.witness;
   arrival = arrival_of(arrival.directory, std::move(one), 0);
   return true;
 }
@@ -84,7 +85,8 @@ void History::note_snapshot_row(const RowKey& key, const Row& row) {
   to_sweep_[directory].snapshots.insert(key.partition_key);
 }
 
-Result<void> History::apply(Batch& batch, const std::vector<Row>& replaced, std::int64_t wall_ns) {
+Result<void> History::apply(Batch& batch, const std::vector<Row>& replaced, std::int64_t wall_ns,
+                            const std::vector<NodeId>& witnesses) {
   const auto entries = batch.put_past.size(), refs = batch.put_refs.size(), orphans = new_orphans_.size();
   for (std::size_t i = 0; i < batch.rows.size(); ++i) {
     const auto& [key, row] = batch.rows[i];
@@ -107,7 +109,7 @@ Result<void> History::apply(Batch& batch, const std::vector<Row>& replaced, std:
           });
       continue;
     }
-    if (before.is_live()) take_row(place, before, row, wall_ns, &batch);
+    if (before.is_live()) take_row(place, before, row, witnesses.empty() ? NodeId{} : witnesses[i], wall_ns, &batch);
     note_arrivals(place, before, row, wall_ns, &batch);
   }
   has_erased_blocks_ |= !batch.erase_blocks.empty();
@@ -147,8 +149,8 @@ std::int64_t History::time_at(std::int64_t wall_ns) {
   return calendar_.advance(wall_ns, std::min(fs::kDayNs, table_.sums().limits.days * fs::kDayNs / 4));
 }
 
-void History::take_row(const fs::NamePlace& place, const Row& before, const Row& after, std::int64_t wall_ns,
-                       Batch* batch) {
+void History::take_row(const fs::NamePlace& place, const Row& before, const Row& after, NodeId witness,
+                       std::int64_t wall_ns, Batch* batch) {
   const auto& [directory, name] = place;
   const auto now_ns = time_at(wall_ns);
   // The rights of other users rest on each version of a directory's attributes.
@@ -159,11 +161,13 @@ void History::take_row(const fs::NamePlace& place, const Row& before, const Row&
     PastArrival arrival{directory, {name, before.versions.front(), fs::Fate::kRemoved, wall_ns}};
     arrival.markers = after.versions;
     arrival.record.received_ns = wall_ns;
+    if (witness != NodeId{}) arrival.record.witness = witness;
     append(std::move(arrival), now_ns, batch);
     return;
   }
   for (auto& one : departures(place, before, after, wall_ns)) {
     one.record.received_ns = wall_ns;
+    if (witness != NodeId{}) one.record.witness = witness;
     take_in(directory, std::move(one), now_ns, batch);
   }
 }
@@ -246,10 +250,14 @@ Result<void> History::index_some() {
   return done;
 }
 
-void History::update_mass_changes(const MassChanges::WayTo& way_to, std::int64_t wall_ns) {
+void History::update_mass_changes(const MassChanges::WayTo& way_to, std::int64_t wall_ns,
+                                  std::optional<std::uint32_t> dismissed_by) {
   if (!restored_.empty()) (void)index();  // the change itself may still be in the backlog
+  const bool has_grown = mass_changes_.update(way_to, wall_ns);
   for (const auto& place : std::exchange(restored_, {})) mass_changes_.restored(place);
-  if (mass_changes_.update(way_to, wall_ns)) (void)table_.save(mass_changes_.all());  // they stay in memory
+  if (dismissed_by) mass_changes_.dismiss(*dismissed_by);
+  if (mass_changes_.update(way_to, wall_ns) || has_grown)
+    (void)table_.save(mass_changes_.all());  // they stay in memory
 }
 
 Result<void> History::index() {

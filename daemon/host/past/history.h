@@ -36,7 +36,9 @@ class History {
   explicit History(Store& store);
 
   /// Applies `batch` to the store, and adds the versions that it drops. `replaced`: see rows_before().
-  Result<void> apply(Batch& batch, const std::vector<Row>& replaced, std::int64_t wall_ns);
+  /// `witnesses`: see WaitingRows::witnesses_for(); without one, a record names the host that ended its version.
+  Result<void> apply(Batch& batch, const std::vector<Row>& replaced, std::int64_t wall_ns,
+                     const std::vector<NodeId>& witnesses = {});
   /// Brings table() and state() up to date with apply().
   Result<void> index();
   /// Returns the next page of a directory's versions, from (place, stamp) on; none at the end. Returns gaps for
@@ -91,7 +93,8 @@ class History {
   fs::HistoryState state() const;
   std::uint64_t recent_bytes() const;
   /// See MassChanges for these two.
-  void update_mass_changes(const MassChanges::WayTo& way_to, std::int64_t wall_ns);
+  void update_mass_changes(const MassChanges::WayTo& way_to, std::int64_t wall_ns,
+                           std::optional<std::uint32_t> dismissed_by = std::nullopt);
   const std::vector<fs::MassChange>& mass_changes() const { return mass_changes_.all(); }
   /// See Ranking.
   void ignore_sizes() { by_size_.ignore_sizes(), by_blocks_.ignore_sizes(); }
@@ -155,7 +158,8 @@ class History {
   void note_arrivals(const fs::NamePlace& place, const Row& before, const Row& after, std::int64_t wall_ns,
                      Batch* batch);
   void purge();
-  void take_row(const fs::NamePlace& place, const Row& before, const Row& after, std::int64_t wall_ns, Batch* batch);
+  void take_row(const fs::NamePlace& place, const Row& before, const Row& after, NodeId witness, std::int64_t wall_ns,
+                Batch* batch);
   /// Returns the stamp of the new record.
   std::uint64_t append(PastArrival arrival, std::int64_t now_ns, Batch* batch);
   Result<void> index_some();
@@ -272,7 +276,7 @@ class History {
   std::map<fs::NamePlace, std::map<Bytes, fs::Forgetting>> orders_;
   std::map<fs::DirectoryId, PastAge> to_obey_;  // with the next record to look at
   std::map<fs::DirectoryId, Sweep> to_sweep_;
-  MassChanges mass_changes_{table_.mass_changes()};
+  MassChanges mass_changes_{store_, table_.mass_changes()};
   std::vector<fs::NamePlace> restored_;             // since the last update_mass_changes()
   Store::Purge purge_;                              // that is under way
   std::int64_t purged_ns_ = 0, purge_rest_ns_ = 0;  // when the last one began or ended, and the pause after it

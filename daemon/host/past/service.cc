@@ -78,9 +78,13 @@ Result<Bytes> PastService::answer(const fs::PastQuestion& question) {
     case fs::PastListCall::kVerb:
       return list(question).map(fs::PastListCall::encode_response);
     case fs::PastMassChangesCall::kVerb:
+    case fs::PastDismissCall::kVerb: {
       (void)history_.index();  // else the older ones can be told
-      history_.update_mass_changes(std::bind_front(&PastService::way_to, this), env_.wall_ns());
+      const auto user = static_cast<std::uint32_t>(question.stamp);
+      history_.update_mass_changes(std::bind_front(&PastService::way_to, this), env_.wall_ns(),
+                                   question.verb == fs::PastDismissCall::kVerb ? std::optional(user) : std::nullopt);
       return fs::PastMassChangesCall::encode_response(history_.mass_changes());
+    }
     case fs::PastRemovalsCall::kVerb:
       return removals().map(fs::PastRemovalsCall::encode_response);
     case fs::PastReadCall::kVerb:

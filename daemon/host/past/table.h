@@ -20,6 +20,7 @@
 #include <functional>
 
 #include "daemon/host/past/calendar.h"
+#include "fs/past/mass_change.h"
 #include "fs/past/records.h"
 #include "storage/disk/store.h"
 

@@ -21,6 +21,11 @@ bool closes_folder(const Row& attributes) {
   return (rights.mode & kOpenToAll) != kOpenToAll || !rights.acl.empty();
 }
 
+bool has_pending_opening(const Row& attributes) {
+  return std::ranges::any_of(fs::merge_attributes(attributes).openings,
+                             [&](const fs::Opening& one) { return !attributes.context.covers(one.event); });
+}
+
 RowKey key_of_name(const fs::RowId& at) {
   return {kVolumeHome, fs::partition_key(at.directory), fs::sort_key(at.name)};
 }
@@ -37,7 +42,10 @@ void WaitingRows::changing(const RowKey& key, const Row& before, const Row& afte
   if (!directory) return;
   const auto known = folders_.find(*directory);
   if (key.sort_key.empty()) {
-    if (known != folders_.end() && known->second.is_closed != closes_folder(after)) forget(*directory);
+    if (known == folders_.end()) return;
+    const auto& now = known->second;
+    if (now.is_closed != closes_folder(after) || now.has_pending_opening != has_pending_opening(after))
+      forget(*directory);
   } else if (key.sort_key == fs::place_key()) {
     if (known != folders_.end() && fs::merge_places(before) != fs::merge_places(after)) forget(*directory);
   } else if (const auto left = fs::subdirectories_in(before), came = fs::subdirectories_in(after); left != came) {
@@ -53,7 +61,9 @@ const WaitingRows::Folder& WaitingRows::folder(const fs::DirectoryId& id) {
   auto& out = known->second;
   if (!is_new) return out;
   const auto partition = fs::partition_key(id);
-  out.is_closed = store_.get({kVolumeHome, partition, ""}).map(closes_folder).value_or(true);
+  const auto own = store_.get({kVolumeHome, partition, ""});
+  out.is_closed = own.map(closes_folder).value_or(true);
+  out.has_pending_opening = own.map(has_pending_opening).value_or(true);
   out.names = index_.names_of(id);
   for (const auto& at : out.names) out.parents.push_back(at.directory);
   // A removed folder has no name, but still a place.
@@ -142,6 +152,25 @@ std::vector<RowKey> WaitingRows::guards_of(const RowKey& key, const Row& row, bo
   if (!is_private || (!with_names && moves.empty())) return out;
   for (const auto& id : way) std::ranges::transform(folder(id).names, std::back_inserter(out), key_of_name);
   out.insert(out.end(), moves.begin(), moves.end());
+  return out;
+}
+
+std::vector<NodeId> WaitingRows::witnesses_for(const Batch& batch, const std::vector<Row>& before) {
+  std::vector<NodeId> out(before.size());
+  std::set<Bytes> opening;  // the directories that get a pending opening now
+  for (const auto& [key, row] : batch.rows) {
+    if (!openings_in(key, row).empty() && has_pending_opening(row)) opening.insert(key.partition_key);
+  }
+  const auto counts = [&](const fs::DirectoryId& id) {
+    const auto partition = fs::partition_key(id);
+    return !folder(id).has_pending_opening && !opening.contains(partition) && !node_.has_unchecked_opening(partition);
+  };
+  for (std::size_t i = 0; i < before.size(); ++i) {
+    const auto& key = batch.rows[i].first;
+    if (!before[i].is_live() || fs::name_of(key.sort_key).empty()) continue;
+    const auto way = folders_around(key, before[i]);
+    if (std::ranges::any_of(way, fs::is_top) && std::ranges::all_of(way, counts)) out[i] = node_.self();
+  }
   return out;
 }
 

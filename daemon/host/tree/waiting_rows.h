@@ -29,6 +29,11 @@ class WaitingRows : public Service, public cluster::WaitingRule {
   bool waits(const RowKey& key, bool is_guard_stolen) const override;
   std::vector<Bytes> stored_keys(ByteView prefix) const override;
 
+  /// Returns this host for each row of `batch` above which all openings count here already; else NodeId{}. Whatever was
+  /// removed before these openings has left the store by then, so the host is a witness (fs/past/access_check.h).
+  /// `before` has the present states of the rows. Call it before changing().
+  std::vector<NodeId> witnesses_for(const Batch& batch, const std::vector<Row>& before);
+
  private:
   struct Folder {
     bool is_closed = false;  // to some user
@@ -36,6 +41,7 @@ class WaitingRows : public Service, public cluster::WaitingRule {
     bool was_moved = false;
     std::vector<fs::RowId> names = {};
     std::set<fs::RowId> left = {};  // its earlier names in other parents
+    bool has_pending_opening = false;
   };
   bool knows_all_folders() const { return index_.is_built() && !index_.has_gaps(); }
   const Folder& folder(const fs::DirectoryId& id);
