@@ -35,7 +35,7 @@ target_link_libraries(kinfs_restore PUBLIC kinfs_past)
 target_compile_options(kinfs_restore PRIVATE ${KINFS_RUN_ONCE})  # so g++ 14 refuses the precompiled header
 
 # The calls of commands to a mount.
-add_library(kinfs_control STATIC control/channel.cc control/service.cc)
+add_library(kinfs_control STATIC control/channel.cc control/service.cc control/choices.cc)
 target_link_libraries(kinfs_control PUBLIC kinfs_restore)
 
 # The mount: connects the file system to the kernel.

@@ -25,7 +25,10 @@ struct CountRequest {
   Intent intent = Intent::kLook;
   bool names_all = false;  // else only the files that are at risk or at stake, and the one at `path`
   bool only_local = false;  // counts no files but those of this host's local folders
-  static auto fields(auto& v) { return std::tie(v.id, v.path, v.without, v.intent, v.names_all, v.only_local); }
+  bool only_lacked = false;  // asks no other host, and names only the large files of mounts that are not whole here
+  static auto fields(auto& v) {
+    return std::tie(v.id, v.path, v.without, v.intent, v.names_all, v.only_local, v.only_lacked);
+  }
 };
 
 /// How many copies a file has. A host that is away counts by its last word.

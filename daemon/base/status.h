@@ -235,6 +235,7 @@ struct Status {
   std::string server_words(bool with_self = false) const;
   /// Takes the names of files out, for a user who may not see them all.
   void hide_paths();
+  bool hides_paths() const { return !patterns; }
 
   std::vector<Problem> problems;
   std::vector<Host> hosts;  // sorted by name

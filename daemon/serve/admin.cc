@@ -96,12 +96,10 @@ void IdentityPool::give_back(const EventId& event, Use use) {
   if (use == Use::kUnknown) slots_.erase(it);
 }
 
-Admin::Admin(const Config& config, cluster::Node& node, const Holdings& holdings, CutSwitch transport,
-             const cluster::KeyPair& keys, Bytes run, std::function<Status()> host_status, Reception::Invite invite,
-             Reception* reception)
+Admin::Admin(const Config& config, cluster::Node& node, CutSwitch transport, const cluster::KeyPair& keys, Bytes run,
+             std::function<Status()> host_status, Reception::Invite invite, Reception* reception)
     : config_(config),
       node_(node),
-      holdings_(holdings),
       transport_(std::move(transport)),
       self_(cluster::node_id_of(keys.public_key)),
       client_keys_(cluster::client_keys_of(keys)),
@@ -124,9 +122,9 @@ std::vector<Command> Admin::commands() {
       {"counters", kUsers, plain([this] { return counters(); })},
       {"scrub", kUsers, plain([this] { return scrub(); })},
       {"catch-up", kUsers, by(&Admin::catch_up)},
-      {"has-blocks", kUsers, by(&Admin::has_blocks)},
       {"cut", kUsers, by(&Admin::set_cut)},
       {"line", kUsers, by(&Admin::set_line)},
+      {fs::kUserLineCommand, kUsers, by(&Admin::set_line_for_user)},
       {cluster::kIntroductionCommand, kUsers, plain([this] { return others(); }), Command::When::kAtOnce},
       {cluster::kReadyCommand, kClients,
        plain([this] { return cluster::encode_ready(reach().reads && !node_.is_sealed()); })},
@@ -142,6 +140,12 @@ std::vector<Command> Admin::commands() {
 Result<std::string> Admin::set_line(const std::vector<std::string>& arguments) {
   if (arguments.empty()) return shown_status(/*with_paths=*/true);
   return transport_.line->set(arguments).map([this] { return shown_status(/*with_paths=*/true); });
+}
+
+Result<std::string> Admin::set_line_for_user(const std::vector<std::string>& arguments) {
+  if (!arguments.empty() && !node_.roams(self_))
+    return fail(Errc::kRefused, config_.name + " is a near host, and the others rely on it; run this with sudo");
+  return set_line(arguments).map([this](const std::string&) { return shown_status(/*with_paths=*/false); });
 }
 
 std::string Admin::shown_status(bool with_paths) const {
@@ -245,25 +249,6 @@ Result<std::string> Admin::catch_up(const std::vector<std::string>& arguments) {
   for (const auto node : carriers) out["carriers"].push_back(name_of(node));
   if (obstacle) out["obstacle"] = {{"host", name_of(obstacle->node)}, {"error", obstacle->error.text}};
   return text_of(out);
-}
-
-Result<std::string> Admin::has_blocks(const std::vector<std::string>& arguments) const {
-  const Error wrong{Errc::kInvalid, "has-blocks takes the id of a file, a level, an index and a hash"};
-  if (arguments.size() != 4) return tl::unexpected(wrong);
-  const auto file_id = from_hex(arguments[0]), hash = from_hex(arguments[3]);
-  FilePart subtree{file_id.value_or(Bytes())};
-  const bool good = file_id && hash && hash->size() == subtree.hash.size() &&
-                    parse_number(arguments[1], subtree.level) && subtree.level <= BlockTree::kMostLevels &&
-                    parse_number(arguments[2], subtree.index);
-  if (!good) return tl::unexpected(wrong);
-  std::copy(hash->begin(), hash->end(), subtree.hash.begin());
-  const auto found = holdings_.rest_of(subtree);
-  Json left = Json::array();
-  for (const auto& below : found.value_or(std::vector<FilePart>())) {
-    left.push_back(
-        {arguments[0], std::to_string(below.level), std::to_string(below.index), to_hex(bytes_view(below.hash))});
-  }
-  return text_of({{"has", found.has_value()}, {"left", std::move(left)}});
 }
 
 Result<std::string> Admin::set_cut(const std::vector<std::string>& names) {

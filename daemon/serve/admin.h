@@ -9,15 +9,13 @@
 //   counters                  {node{...}, transport{...}, clients_of_others{...}, daemon{...}}
 //   cut NAME...               drops all traffic with exactly these hosts from now on; without a NAME, with none
 //   line [NAME=NUMBER...]     the status, after Line::set
+//   line-for-user [...]       the same for a user of a mount, with the public status; a near host refuses changes
 //   others                    {public_key, secret_key, ready, hosts[{name, address, public_key}]}: lets a client of
 //                             this host go on without this daemon, see cluster/net/introduction.h
 //   ready                     {ready}: for clients of other hosts, see the same header
 //   scrub                     {passes, done, blocks, rows, damaged, ...}: begins a pass over all rows and blocks
 //   catch-up [SINCE]          {since, left[], obstacle{host,error}}: see Node::catch_up. SINCE is the `since` of the
 //                             first answer; without it, now
-//   has-blocks FILE LEVEL INDEX HASH
-//                             {has, left[]}: see holdings.h; FILE and HASH are hexadecimal. This host has the whole
-//                             subtree if `has` is true here, and for each list of arguments in `left`
 //   invite SECONDS            {word, expires}: an invitation code, valid for so long
 //   dial-guest ID ADDRESS     {}: see Reception::dial
 //   invitations               {host, invitations[{id,issued,expires}]}: those by which a host can still join
@@ -41,7 +39,6 @@
 #include "cluster/core/node.h"
 #include "cluster/net/zmq_transport.h"
 #include "daemon/base/config.h"
-#include "daemon/host/copies/holdings.h"
 #include "daemon/host/service.h"
 #include "daemon/join/reception.h"
 #include "daemon/serve/line.h"
@@ -107,9 +104,8 @@ struct CutSwitch {
 class Admin : public Service {
  public:
   /// `reception` is null where the configuration lists the hosts.
-  Admin(const Config& config, cluster::Node& node, const Holdings& holdings, CutSwitch transport,
-        const cluster::KeyPair& keys, Bytes run, std::function<Status()> host_status, Reception::Invite invite,
-        Reception* reception = nullptr);
+  Admin(const Config& config, cluster::Node& node, CutSwitch transport, const cluster::KeyPair& keys, Bytes run,
+        std::function<Status()> host_status, Reception::Invite invite, Reception* reception = nullptr);
 
   std::vector<Command> commands() override;
   /// Tells of the configuration, the data directory and the sockets.
@@ -122,7 +118,7 @@ class Admin : public Service {
   Result<std::string> counters() const;
   Result<std::string> scrub();
   Result<std::string> catch_up(const std::vector<std::string>& arguments);
-  Result<std::string> has_blocks(const std::vector<std::string>& arguments) const;
+  Result<std::string> set_line_for_user(const std::vector<std::string>& arguments);
   Result<std::string> set_cut(const std::vector<std::string>& names);
   std::string others() const;
   Result<std::string> invite(const std::vector<std::string>& arguments);
@@ -141,7 +137,6 @@ class Admin : public Service {
 
   const Config& config_;
   cluster::Node& node_;
-  const Holdings& holdings_;
   CutSwitch transport_;
   NodeId self_;
   cluster::KeyPair client_keys_;

@@ -303,7 +303,7 @@ Result<void> Daemon::Impl::serve(const cluster::KeyPair& keys) {
   }
   enforce_bans();
   host->add<Admin>(
-      config, *node, host->copies().holdings(),
+      config, *node,
       CutSwitch{[this](std::set<NodeId> peers) { transport->set_cut(std::move(peers)); },
                 [this]() -> const std::set<NodeId>& { return transport->cut(); },
                 [this]() -> const cluster::TransportCounters& { return transport->counters(); },

@@ -14,4 +14,7 @@ Result<Json> pin_path(const ShownTree& tree, const WebRequest& request);
 /// Evicts "path", and does not wait for its files to go. Returns {message}, with a warning if one copy will be left.
 Result<Json> evict_path(const ShownTree& tree, const WebRequest& request);
 
+/// Ends the notices of mass changes for this user.
+Result<Json> dismiss_shown_alarms(const ShownTree& tree, const WebRequest& request);
+
 }  // namespace kinfs::daemon

@@ -44,16 +44,13 @@ void add_other_volumes(Session& daemon, Json& volumes) {
   }
 }
 
-Json pins_for_page(const std::vector<Status::OwnCopy::Pin>& pins, const std::vector<ShownTree>& trees) {
-  Json out = Json::array();
-  for (const auto& pin : pins) {
-    const auto pinned = fs::split_volume(pin.path);
-    for (const auto& tree : trees) {
-      const auto mount = mount_of(tree), path = mount + (pinned.below == "/" ? "" : pinned.below);
-      if (volume_at(mount) == pinned.volume && tree.contains(path)) out.push_back(tree.for_page(path));
-    }
+void add_choices(const std::vector<ShownTree>& trees, Json& out) {
+  out["pins"] = out["evictions"] = Json::array();
+  for (const auto& tree : trees) {
+    const auto choices = choices_in(tree.top).value_or(settle::Choices());
+    for (const auto& one : choices.all())
+      out[one.is_eviction() ? "evictions" : "pins"].push_back(tree.for_page(tree.top + one.path()));
   }
-  return out;
 }
 
 Json verdict_for_page(const Verdict& verdict) {
@@ -104,12 +101,10 @@ Result<Json> PageOverview::now() {
       {"top", printable(tree.top)}, {"verdict", verdict_for_page(verdict_on(*status))}, {"changes", changes_in(trees)}};
   out["status"] = json_of(std::move(*status));
   add_mounted_volumes(trees, out);
-  if (auto daemon = Session::open(socket)) {
-    if (mount->directory == tree.top) add_other_volumes(*daemon, out["volumes"]);
-    const auto own_copy = daemon->status().value_or(Status()).own_copy;
-    out["pins"] = pins_for_page(own_copy.pins, trees);
-    out["evictions"] = pins_for_page(own_copy.evictions, trees);
-  }
+  add_choices(trees, out);
+  auto daemon = Session::open(socket);
+  out["has_socket"] = daemon.has_value();
+  if (daemon && mount->directory == tree.top) add_other_volumes(*daemon, out["volumes"]);
   return out;
 }
 

@@ -45,6 +45,7 @@ constexpr PageCall kPageCalls[] = {{"api/conflicts", false, list_conflicts},
                                    {"api/copy", true, restore_as_copy},
                                    {"api/invite", true, invite_host},
                                    {"api/pause", true, pause_host},
+                                   {"api/dismiss", true, dismiss_shown_alarms},
                                    {"api/pin", true, pin_path}};
 
 int http_status_of(Errc code) {

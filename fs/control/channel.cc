@@ -57,9 +57,9 @@ settle::Answer answer_of(const Error& error) {
 bool changes_anything(const settle::Request& request) {
   const auto& history = request.history();
   return request.has_decision() || request.has_rule() || request.has_patterns() || request.has_beside() ||
-         request.has_file_rules() || request.has_ends_own_files() || history.forgets() ||
-         limits_of(history).changes() || history.has_create_snapshot() || history.has_remove_snapshot() ||
-         history.dismisses_mass_changes() ||
+         request.has_file_rules() || request.has_ends_own_files() || !request.line().words().empty() ||
+         history.forgets() || limits_of(history).changes() || history.has_create_snapshot() ||
+         history.has_remove_snapshot() || history.dismisses_mass_changes() ||
          (request.has_restore() && (!request.restore().only_plans() || request.restore().plan() != 0));
 }
 

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <array>
 
+#include "fs/control/choices.h"
 #include "fs/control/write_proof.h"
 #include "fs/files/content_check.h"
 #include "fs/format/keys.h"
@@ -58,6 +59,8 @@ std::optional<std::pair<std::string, std::vector<std::string>>> command_of_daemo
   if (request.has_quiet_status()) return std::pair(kQuietStatusCommand, Words());
   if (request.has_catch_up_since())
     return std::pair("catch-up", Words(request.catch_up_since().empty() ? 0 : 1, request.catch_up_since()));
+  if (request.has_line())
+    return std::pair(kUserLineCommand, Words(request.line().words().begin(), request.line().words().end()));
   if (request.has_unsent()) {
     settle::UnsentCall call;
     call.set_directory(partition_key(directory));
@@ -102,6 +105,11 @@ Task<Result<settle::Answer>> ControlService::answer(std::uint64_t node, settle::
     auto found = co_await search_conflicts(shared_.client, daemon_, search);
     if (!found) co_return pass(std::move(found));
     *out.mutable_findings() = std::move(*found);
+  } else if (request.has_choice()) {
+    const ChoiceRequest choice{volume_, node, request.choice(), user};
+    auto choices = co_await answer_choice(&shared_, daemon_, choice);
+    if (!choices) co_return pass(std::move(choices));
+    *out.mutable_choices() = std::move(*choices);
   } else if (request.has_decision()) {
     auto done = co_await decide(*directory, std::move(*request.mutable_decision()), user);
     if (!done) co_return pass(std::move(done));

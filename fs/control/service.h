@@ -6,6 +6,7 @@
 
 #include "fs/control/channel.h"
 #include "fs/files/filesystem.h"
+#include "fs/format/tops.h"
 #include "fs/past/tree.h"
 #include "fs/restore/restore.h"
 #include "fs/settle/decision.h"
@@ -16,8 +17,13 @@ namespace kinfs::fs {
 class ControlService {
  public:
   /// `past` is null if the mount shows no history.
-  ControlService(Filesystem& files, PastTree* past, AskDaemon daemon)
-      : files_(files), past_(past), daemon_(std::move(daemon)) {}
+  ControlService(Filesystem& files, PastTree* past, AskDaemon daemon, std::string volume = kHomeName,
+                 OwnerWords owner_words = {})
+      : files_(files),
+        past_(past),
+        daemon_(std::move(daemon)),
+        volume_(std::move(volume)),
+        restores_(files, past, std::move(owner_words)) {}
 
   ControlChannel& channel() { return channel_; }
   /// Call it now and then.
@@ -36,8 +42,9 @@ class ControlService {
   Shared& shared_ = files_.shared();
   PastTree* const past_;
   AskDaemon daemon_;
+  const std::string volume_;
   ControlChannel channel_;
-  Restores restores_{files_, past_};
+  Restores restores_;
   Decider decider_{shared_.client, shared_.env, shared_.rows, shared_.blocks};
 };
 

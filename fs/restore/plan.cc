@@ -254,7 +254,7 @@ void Planner::change_attributes(const Spot& spot, const Wanted& one, const Folde
   } else if (*change) {
     auto& added = (may_open(**change, folder.attributes) ? last_steps_ : out_.steps).emplace_back(step);
     added.change = std::make_shared<Change>(**change);
-    const auto words = rights_words(folder.attributes, one.rights.attributes);
+    const auto words = rights_words(folder.attributes, one.rights.attributes, owner_words);
     if (!is_new) added.lines.push_back(restore_line(words.empty() ? Line::REPLACED : Line::RIGHTS, spot.path, words));
   }
   if (one.mtime_ns == 0 || !(is_new || Permission(user, folder.id, folder.attributes).acts_as_owner())) return;

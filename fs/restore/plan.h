@@ -10,6 +10,7 @@
 #pragma once
 
 #include "fs/files/reviver.h"
+#include "fs/restore/rights.h"
 #include "fs/restore/wanted.h"
 
 namespace kinfs::fs {
@@ -69,6 +70,7 @@ struct PlanInput {
   Client& client;
   HistoryState history;
   std::int64_t now_ns = 0;
+  OwnerWords owner_words = {};
 };
 /// Changes nothing. Fails as Archive does. The plan refers to the wanted tree.
 Task<Result<RestorePlan>> plan_restore(PlanInput input);

@@ -49,7 +49,8 @@ void Planner::describe(const Spot& spot, const Wanted& one, RestoreStep* step) c
   auto entry = one.entry;
   if (drop_privileges(user, &entry))
     step->lines.push_back(restore_line(Line::RIGHTS, spot.path, "its set-id bits and capabilities do not come back"));
-  if (const auto words = spot.now && spot.now->entry.type == entry.type ? rights_words(spot.now->entry, entry) : "";
+  if (const auto words =
+          spot.now && spot.now->entry.type == entry.type ? rights_words(spot.now->entry, entry, owner_words) : "";
       !words.empty())
     step->lines.push_back(restore_line(Line::RIGHTS, spot.path, words));
 }

@@ -28,7 +28,7 @@ class Restores::Run {
  public:
   Run(Filesystem& files, PastTree& past, Viewer user)
       : files_(files), shared_(files.shared()), reviver_(files.reviver()), past_(past), user_(std::move(user)) {}
-  Task<Result<settle::Restoring>> plan(settle::RestoreCall call);
+  Task<Result<settle::Restoring>> plan(settle::RestoreCall call, OwnerWords owner_words);
   Task<Result<settle::Restoring>> go_on();
   bool is_of(const Viewer& user) const { return user.uid() == user_.uid() && user.is_root() == user_.is_root(); }
   bool is_left() const { return shared_.env.real_ms() - asked_ms_ > kPlanKeptMs; }
@@ -199,7 +199,7 @@ void Restores::Run::settle_steps() {
   list_unchecked();
 }
 
-Task<Result<settle::Restoring>> Restores::Run::plan(settle::RestoreCall call) {
+Task<Result<settle::Restoring>> Restores::Run::plan(settle::RestoreCall call, OwnerWords owner_words) {
   past_.reader().refresh();
   Archive archive(past_.reader(), shared_.client.host_id(), [this] {
     is_large_ = true;
@@ -211,7 +211,8 @@ Task<Result<settle::Restoring>> Restores::Run::plan(settle::RestoreCall call) {
   const HistoryLimits unchanged;
   auto history = co_await past_.reader().state(unchanged, shared_.env.wall_ns());
   if (!history) co_return pass(std::move(history));
-  const PlanInput input{archive, wanted_, call, user_, reviver_, shared_.client, *history, shared_.env.wall_ns()};
+  const PlanInput input{archive,    wanted_, call, user_, reviver_, shared_.client, *history, shared_.env.wall_ns(),
+                        owner_words};
   auto planned = co_await plan_restore(input);
   if (!planned) co_return pass(std::move(planned));
   plan_ = std::move(*planned);
@@ -444,7 +445,7 @@ Task<Result<settle::Restoring>> Restores::answer(settle::RestoreCall call, Viewe
     co_return fail(Errc::kRefused, "the mount has forgotten this restore; run the command again");
   // A run is in no table while it works, so no second call can meet it.
   const auto run = number == 0 ? std::make_shared<Run>(files_, *past_, user) : runs_.extract(number).mapped();
-  auto working = number == 0 ? run->plan(call) : run->go_on();
+  auto working = number == 0 ? run->plan(call, owner_words_) : run->go_on();
   auto out = co_await working;
   if (!out || call.only_plans() || out->steps_done() == out->steps()) co_return out;
   if (std::cmp_greater_equal(std::ranges::count_if(runs_, is_own), kMostPlansOfUser))

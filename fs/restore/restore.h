@@ -9,12 +9,14 @@
 
 #include "fs/files/filesystem.h"
 #include "fs/past/tree.h"
+#include "fs/restore/rights.h"
 
 namespace kinfs::fs {
 
 class Restores {
  public:
-  Restores(Filesystem& files, PastTree* past) : files_(files), past_(past) {}
+  Restores(Filesystem& files, PastTree* past, OwnerWords owner_words = {})
+      : files_(files), past_(past), owner_words_(std::move(owner_words)) {}
 
   /// Fails as find_wanted() does, with kUnavailable if hosts stop answering, and with kRefused for an unknown plan.
   Task<Result<settle::Restoring>> answer(settle::RestoreCall call, Viewer user);
@@ -25,6 +27,7 @@ class Restores {
   class Run;
   Filesystem& files_;
   PastTree* const past_;
+  const OwnerWords owner_words_;
   std::map<std::uint64_t, std::shared_ptr<Run>> runs_;
 };
 

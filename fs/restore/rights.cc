@@ -31,11 +31,16 @@ bool has_other_acl(const Attributes& a, const Attributes& b) {
 }
 
 template <class Attributes>
-std::string words_of_rights(const Attributes& now, const Attributes& wanted) {
+std::string words_of_rights(const Attributes& now, const Attributes& wanted, const OwnerWords& owner) {
+  const auto word = [&](std::uint32_t stored, bool is_group) {
+    return owner ? owner(stored, is_group) : std::to_string(stored);
+  };
   std::vector<std::string> all;
   if (now.mode != wanted.mode) all.push_back(fmt::format("mode {:03o} becomes {:03o}", now.mode, wanted.mode));
-  if (now.uid != wanted.uid) all.push_back(fmt::format("owner {} becomes {}", now.uid, wanted.uid));
-  if (now.gid != wanted.gid) all.push_back(fmt::format("group {} becomes {}", now.gid, wanted.gid));
+  if (now.uid != wanted.uid)
+    all.push_back(fmt::format("owner {} becomes {}", word(now.uid, false), word(wanted.uid, false)));
+  if (now.gid != wanted.gid)
+    all.push_back(fmt::format("group {} becomes {}", word(now.gid, true), word(wanted.gid, true)));
   if (has_other_acl(now, wanted) || differences_of(wanted.xattrs, now.xattrs).contains(kDefaultAcl))
     all.emplace_back("the ACL changes");
   return fmt::format("{}", fmt::join(all, ", "));
@@ -98,10 +103,12 @@ bool may_open(const Change& change, const DirectoryAttributes& now) {
          ((mode & 070) != 0 && (change.gid || change.acl.value_or(now.acl) != now.acl));
 }
 
-std::string rights_words(const Entry& now, const Entry& wanted) { return words_of_rights(now, wanted); }
+std::string rights_words(const Entry& now, const Entry& wanted, const OwnerWords& owner) {
+  return words_of_rights(now, wanted, owner);
+}
 
-std::string rights_words(const DirectoryAttributes& now, const DirectoryAttributes& wanted) {
-  return words_of_rights(now, wanted);
+std::string rights_words(const DirectoryAttributes& now, const DirectoryAttributes& wanted, const OwnerWords& owner) {
+  return words_of_rights(now, wanted, owner);
 }
 
 }  // namespace kinfs::fs

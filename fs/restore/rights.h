@@ -25,8 +25,10 @@ Result<std::optional<Change>> change_to(const DirectoryAttributes& wanted, const
 /// Whether `change` may let a further user in.
 bool may_open(const Change& change, const DirectoryAttributes& now);
 
+/// Returns the number that this host shows for a stored user, or group. If it is empty, the stored number is shown.
+using OwnerWords = std::function<std::string(std::uint32_t stored, bool is_group)>;
 /// Return words such as "mode 700 becomes 755"; none if the same users have the same rights.
-std::string rights_words(const Entry& now, const Entry& wanted);
-std::string rights_words(const DirectoryAttributes& now, const DirectoryAttributes& wanted);
+std::string rights_words(const Entry& now, const Entry& wanted, const OwnerWords& owner = {});
+std::string rights_words(const DirectoryAttributes& now, const DirectoryAttributes& wanted, const OwnerWords& owner);
 
 }  // namespace kinfs::fs

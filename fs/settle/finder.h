@@ -20,6 +20,10 @@ inline constexpr const char* kQuietStatusCommand = "quiet-status";
 inline constexpr const char* kUnsentCommand = "unsent";
 /// The AdminRequest that takes the bytes of a settle::UserCount, and answers as CountCall does.
 inline constexpr const char* kUserCountCommand = "count-for-user";
+/// Answers with the settle::Choices of all volumes.
+inline constexpr const char* kChoicesCommand = "choices";
+/// Pauses or limits a roaming host, and answers as kPublicStatusCommand does. A near host refuses it.
+inline constexpr const char* kUserLineCommand = "line-for-user";
 
 /// The rows that a search reads.
 class SearchedRows {

@@ -52,8 +52,9 @@ Result<CountReport> count_copies(const std::string& socket, CountRequest request
 }
 
 Result<CountReport> count_own_view(const std::string& folder, const std::vector<std::string>& names,
-                                   const std::function<void(const CountedFile&)>& each) {
+                                   const std::function<void(const CountedFile&)>& each, bool only_lacked) {
   settle::Request request;
+  request.mutable_count()->set_only_lacked(only_lacked);
   request.mutable_count()->mutable_names()->Add(names.begin(), names.end());
   const auto step = [&](std::uint64_t id) {
     request.mutable_count()->set_id(id);

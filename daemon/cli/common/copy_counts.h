@@ -17,7 +17,7 @@ Result<CountReport> count_copies(const std::string& socket, CountRequest request
 /// counts and names only the files of these rows in `folder`. Paths begin at `folder`. Shows no progress, and also
 /// fails as call_mount_at() does.
 Result<CountReport> count_own_view(const std::string& folder, const std::vector<std::string>& names,
-                                   const std::function<void(const CountedFile&)>& each);
+                                   const std::function<void(const CountedFile&)>& each, bool only_lacked = false);
 /// Returns a path of a count as the user sees it. `mounted`: see mounted_volumes().
 std::string path_in_mount(const std::string& path, const std::map<std::string, std::string>& mounted);
 /// Returns words such as "3 files (1.5 MiB)".

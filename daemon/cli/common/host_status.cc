@@ -248,7 +248,34 @@ std::string gone_pin_words(const std::string& path) {
       printable(path));
 }
 
+Result<settle::Choices> choices_in(const std::string& folder) {
+  settle::Request request;
+  request.mutable_choice();
+  return call_mount_at(folder, request).map([](const settle::Answer& answer) { return answer.choices(); });
+}
+
+void show_own_choices(Status& status, const std::vector<std::string>& mounts) {
+  auto& copy = status.own_copy;
+  if (!status.hides_paths() || (copy.pins.empty() && copy.evictions.empty())) return;
+  copy.pins = copy.evictions = {};
+  std::set<std::string> volumes;
+  for (const auto& mount : mounts) {
+    const auto volume = volume_at(mount);
+    const auto choices = choices_in(mount);  // it may be closed to this user
+    if (!choices || !volumes.insert(volume).second) continue;
+    for (const auto& one : choices->all()) {
+      (one.is_eviction() ? copy.evictions : copy.pins)
+          .push_back({fs::path_prefix_of(volume) + (one.path().empty() ? "/" : one.path()), one.is_found()});
+    }
+  }
+}
+
 void add_pin_status(Status& status) {
+  std::vector<std::string> mounts;
+  for (const auto& mount : items_of(status.mounts)) {
+    if (mount.state == MountState::kUp) mounts.push_back(mount.directory);
+  }
+  show_own_choices(status, mounts);
   status.gone_pins = gone_pins(status);
   for (const auto& path : *status.gone_pins)
     status.problems.push_back(

@@ -38,4 +38,9 @@ std::string withheld_words(const Status& status);
 /// Says what a cluster of so many hosts loses; empty if it loses nothing.
 std::string size_limit_words(std::size_t hosts);
 
+/// Returns the pins and evictions at and below a folder that this user may see (fs/control/choices.h).
+Result<settle::Choices> choices_in(const std::string& folder);
+/// If the status hides paths, replaces its pins and evictions by those that this user may see in these mounts.
+void show_own_choices(Status& status, const std::vector<std::string>& mounts);
+
 }  // namespace kinfs::daemon

@@ -28,6 +28,7 @@ Result<std::string> admin_through(const std::string& mount, const std::string& c
   settle::Request request;
   if (command == "status") request.set_status(true);
   if (command == "catch-up") request.set_catch_up_since(arguments.empty() ? "" : arguments.front());
+  if (command == "line") request.mutable_line()->mutable_words()->Add(arguments.begin(), arguments.end());
   return call_mount_at(mount, request).map([](const settle::Answer& answer) { return answer.text(); });
 }
 

@@ -50,7 +50,7 @@ class Session {
   /// Connects to the daemon. Fails with kUnavailable when there is none; the text says how to start it.
   /// `timeout_ms` applies to each call.
   static Result<Session> open(const std::string& socket_path, std::uint32_t timeout_ms = 10'000);
-  /// Returns a session that needs no access to the socket. It has only status(), and admin() for "catch-up".
+  /// Returns a session that needs no access to the socket. It has only status(), and admin() for "catch-up" and "line".
   static Session through_mount(std::string directory);
   /// Connects to the daemon if this user can, and else goes through the usual mount.
   static Result<Session> open_as_user(const std::string& socket_option);

@@ -36,34 +36,9 @@ struct WalkStart {
 /// Fails with kRefused if the path lies in no mount of kinfs.
 Result<WalkStart> start_of_walk(const WalkOptions& options);
 
-class TreeWalk {
- public:
-  /// Gets the names that one row shows, the path of the directory, and the row's own name.
-  using Visit = std::function<void(const kinfs::fs::View& view, const std::string& folder, std::string_view name)>;
-  TreeWalk(Session& session, Visit visit) : session_(session), visit_(std::move(visit)) {}
-
-  /// Visits everything below `directory`, which has the path `path`.
-  Result<void> tree(const kinfs::fs::DirectoryId& directory, const std::string& path);
-  /// Visits `start.path` and everything below it. Fails with kNotFound or kNotDirectory if there is no such path.
-  Result<void> from(const WalkStart& start);
-  /// Visits all volumes. Paths begin with the directories in `mounted`, which go by the names of volumes.
-  Result<void> everything(const std::map<std::string, std::string>& mounted);
-  /// Whether fewer hosts than the volume's r have answered.
-  bool degraded() const { return degraded_; }
-
- private:
-  using Left = std::vector<std::pair<kinfs::fs::DirectoryId, std::string>>;
-  /// Visits `name` in `directory` and, if it is a directory, everything below it. Fails with kNotFound.
-  Result<void> entry(const kinfs::fs::DirectoryId& directory, const std::string& path, const std::string& name);
-  Result<void> folder(const kinfs::fs::DirectoryId& id, const std::string& path, const std::string& only, Left& left);
-  void look_at(const kinfs::fs::View& view, std::string_view name, const std::string& path, const std::string& only,
-               Left& left);
-
-  Session& session_;
-  Visit visit_;
-  std::set<kinfs::fs::DirectoryId> seen_;
-  bool found_ = false;
-  bool degraded_ = false;
-};
+/// Gets the names that one row shows, the path of the directory, and the row's own name.
+using RowVisit = std::function<void(const kinfs::fs::View& view, const std::string& folder, std::string_view name)>;
+/// Visits all rows below `top`, whose path is "/", but none in local folders. Fails as a scan does.
+Result<void> walk_tree(Session& session, const kinfs::fs::DirectoryId& top, const RowVisit& visit);
 
 }  // namespace kinfs::daemon

@@ -64,7 +64,7 @@ Result<void> offer_evictions(const IgnoreFiles& files, const OpenPath& mount, bo
     const auto path = mount.path_of(folder.substr(0, folder.size() - 1));
     if (!evicts) {
       fmt::print("To evict it later: kinfs evict {}\n", pasteable(path));
-    } else if (auto done = set_eviction({.path = path}); !done) {
+    } else if (auto done = set_eviction(path); !done) {
       return pass(std::move(done));
     }
   }

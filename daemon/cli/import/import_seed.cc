@@ -138,7 +138,7 @@ int ImportSeed::compare(const OpenPath& originals, const std::string& socket, co
     keep_deferring();
     compare_file(originals, join_path(folder, name).substr(1), view);
   };
-  const auto walked = TreeWalk(session_, visit).tree(fs::top_of(volume), "/");
+  const auto walked = walk_tree(session_, fs::top_of(volume), visit);
   return walked ? kExitDone : give_up(walked.error());
 }
 

@@ -5,7 +5,9 @@
 #include <filesystem>
 
 #include "daemon/cli/common/conflict_search.h"
+#include "daemon/cli/common/copy_counts.h"
 #include "daemon/cli/common/evictions.h"
+#include "daemon/cli/common/host_status.h"
 #include "daemon/cli/common/mounts.h"
 #include "daemon/cli/common/session.h"
 #include "daemon/cli/common/volume_lookup.h"
@@ -15,47 +17,65 @@
 namespace kinfs::daemon {
 namespace {
 
+/// A path as a mount takes it in a settle::ChoiceCall.
 struct PinnedPlace {
-  std::string socket;
-  std::string mount;  // empty: none is known
-  std::string path;   // as fs::split_volume() takes it
+  std::string folder;  // the path itself if this user can list it, else the nearest such folder above it
+  std::string below;   // the rest: empty, or with a slash at its front
 };
 
 /// Follows symbolic links. The path need not be there.
-Result<PinnedPlace> place_of(const PinOptions& options) {
-  if (!options.path) return PinnedPlace{socket_path_of(options.socket), "", "/"};
-  auto resolved = resolved_in_mount(*options.path);
-  if (!resolved) return pass(std::move(resolved));
-  const auto& path = *resolved;
-  const auto top = mount_above(path).value_or(fs::Mounted{}).directory;
-  return PinnedPlace{socket_of_mount(top, options.socket), top,
-                     kinfs::fs::path_prefix_of(volume_at(top)) + (path == top ? "/" : path.substr(top.size()))};
+Result<PinnedPlace> place_of(const std::string& given) {
+  auto path = resolved_in_mount(given);
+  if (!path) return pass(std::move(path));
+  const auto top = mount_above(*path).value_or(fs::Mounted{}).directory;
+  auto folder = *path;
+  while (folder.size() > top.size() && !OpenPath::folder(folder))
+    folder = std::filesystem::path(folder).parent_path().string();
+  return PinnedPlace{folder, path->substr(folder.size())};
 }
 
-int list_pins(const PinnedPlace& place, std::vector<Status::OwnCopy::Pin> Status::OwnCopy::*list, bool json) {
-  const auto status = status_at(place.socket);
+int list_pins(const PinOptions& options, std::vector<Status::OwnCopy::Pin> Status::OwnCopy::*list) {
+  const auto path = options.path ? resolved_in_mount(*options.path) : Result<std::string>();
+  if (!path) return give_up(path.error());
+  const auto top = options.path ? mount_above(*path).value_or(fs::Mounted{}).directory : "";
+  auto session = Session::open_as_user(top.empty() ? options.socket : socket_of_mount(top, options.socket));
+  auto status = session.and_then([](Session& open) { return open.status(); });
   if (!status) return give_up(status.error());
-  auto mounted = mounted_volumes(place.socket);
-  if (!place.mount.empty()) mounted[volume_at(place.mount)] = place.mount;
+  const auto& any_mount = top.empty() ? session->mount() : top;
+  auto mounted =
+      mounted_volumes(any_mount.empty() ? socket_path_of(options.socket) : socket_of_mount(any_mount, options.socket));
+  if (!top.empty()) mounted[volume_at(top)] = top;
+  std::vector<std::string> mounts;
+  for (const auto& [volume, directory] : mounted) mounts.push_back(directory);
+  show_own_choices(*status, mounts);
   for (const auto& one : status->own_copy.*list) {
-    const auto pinned = kinfs::fs::split_volume(one.path);
-    const auto path = top_path(pinned.volume, mounted) + pinned.below;
-    if (json) print_json({{"path", path}, {"found", one.found}});
-    if (!json) fmt::print("{}{}\n", printable(path), one.found ? "" : " (not there now)");
+    const auto whole = path_in_mount(one.path, mounted);
+    if (options.json) print_json({{"path", whole}, {"found", one.found}});
+    if (!options.json) fmt::print("{}{}\n", printable(whole), one.found ? "" : " (not there now)");
   }
   return kExitDone;
 }
 
-Result<std::string> choose_path(const PinOptions& options, const std::string& command) {
-  auto place = place_of(options);
+Result<std::string> choose_path(const std::string& path, settle::ChoiceCall::Verb verb) {
+  auto place = place_of(path);
   if (!place) return pass(std::move(place));
-  const auto path = options.path.value_or("");
-  if (std::error_code error; command != "unpin" && !std::filesystem::exists(path, error))
+  if (std::error_code error; verb != settle::ChoiceCall::UNPIN && !std::filesystem::exists(path, error) && !error)
     return fail(Errc::kNotFound, fmt::format("there is no {}", printable(path)));
-  const auto done =
-      Session::open(place->socket).and_then([&](Session open) { return open.admin(command, {place->path}); });
-  if (done) return place->socket;
+  settle::Request request;
+  request.mutable_choice()->set_verb(verb);
+  request.mutable_choice()->set_path(place->below);
+  const auto done = call_mount_at(place->folder, request);
+  if (done) return place->folder;
   return fail(done.error().code, fmt::format("{}: {}", printable(path), done.error().text));
+}
+
+/// Only the socket tells why a pin is stuck, since the reason may name a file.
+OpenSession sessions_at(const std::string& folder) {
+  return [folder,
+          socket = socket_of_mount(mount_above(folder).value_or(fs::Mounted{}).directory, "")]() -> Result<Session> {
+    auto session = Session::open(socket);
+    return session ? std::move(session) : Session::through_mount(folder);
+  };
 }
 
 bool lies_in_local_folder(const std::string& path) {
@@ -79,53 +99,49 @@ Left left_to_evict(const Status& status, Session& /*session*/) {
 
 }  // namespace
 
-Result<std::string> set_pin(const PinOptions& options, bool is_pinned) {
-  return choose_path(options, is_pinned ? "pin" : "unpin");
+Result<std::string> set_pin(const std::string& path, bool is_pinned) {
+  return choose_path(path, is_pinned ? settle::ChoiceCall::PIN : settle::ChoiceCall::UNPIN);
 }
 
-Result<std::string> set_eviction(const PinOptions& options) {
-  const auto path = options.path.value_or("");
-  if (!place_of(options) || !lies_in_local_folder(path)) return choose_path(options, "evict");
+Result<std::string> set_eviction(const std::string& path) {
+  if (!place_of(path) || !lies_in_local_folder(path)) return choose_path(path, settle::ChoiceCall::EVICT);
   return fail(Errc::kRefused, printable(path) + " is local, so no other host has its files; see `kinfs local --undo`");
 }
 
 int evict(const PinOptions& options) {
-  if (!options.path && !options.list) return wrong_usage("evict needs a file or folder in a mount, or --list");
-  const auto place = place_of(options);
-  if (!place) return give_up(place.error());
-  if (options.list) return list_pins(*place, &Status::OwnCopy::evictions, options.json);
-  const auto before = set_eviction(options).and_then([&](const std::string&) { return status_at(place->socket); });
+  if (options.list) return list_pins(options, &Status::OwnCopy::evictions);
+  if (!options.path) return wrong_usage("evict needs a file or folder in a mount, or --list");
+  const auto folder = set_eviction(*options.path);
+  if (!folder) return give_up(folder.error());
+  const auto before = Session::through_mount(*folder).status();
   if (!before) return give_up(before.error());
   const auto warning = one_copy_warning(*before);
   if (!warning.empty())
     complain(fmt::format("{}, and `kinfs unpin {}` brings them back", warning, pasteable(*options.path)));
-  const auto in_mount = [&](const std::string& path) { return place->mount + kinfs::fs::split_volume(path).below; };
-  for (const auto& one : before->own_copy.pins) {
-    if (one.path.starts_with(place->path.ends_with('/') ? place->path : place->path + "/"))
-      complain(printable(in_mount(one.path)) + " is pinned, and stays here");
+  const auto path = resolved_in_mount(*options.path).value_or(*folder);
+  const auto choices = path == *folder ? choices_in(path).value_or(settle::Choices()) : settle::Choices();
+  for (const auto& one : choices.all()) {
+    if (!one.is_eviction()) complain(printable(path + one.path()) + " is pinned, and stays here");
   }
-  const int code = wait_for_all(by_socket(place->socket), {choosing_part(), left_to_evict});
+  const int code = wait_for_all(sessions_at(*folder), {choosing_part(), left_to_evict});
   if (!options.json) return code;
-  const auto after = status_at(place->socket);
+  const auto after = Session::through_mount(*folder).status();
   if (!after) return give_up(after.error());
-  print_json({{"path", in_mount(place->path)},
-              {"still_here", after->own_copy.evicted_still_here},
-              {"one_copy", !warning.empty()}});
+  const auto* end = has_kinfs_at(path) ? "/" : "";  // as in the list
+  print_json(
+      {{"path", path + end}, {"still_here", after->own_copy.evicted_still_here}, {"one_copy", !warning.empty()}});
   return code;
 }
 
 int pin(const PinOptions& options) {
-  if (!options.path && !options.list) return wrong_usage("pin needs a file or folder in a mount, or --list");
-  if (options.list) {
-    const auto place = place_of(options);
-    return place ? list_pins(*place, &Status::OwnCopy::pins, options.json) : give_up(place.error());
-  }
-  const auto socket = set_pin(options, true);
-  return socket ? wait_for_all(by_socket(*socket), {pins_part()}) : give_up(socket.error());
+  if (options.list) return list_pins(options, &Status::OwnCopy::pins);
+  if (!options.path) return wrong_usage("pin needs a file or folder in a mount, or --list");
+  const auto folder = set_pin(*options.path, true);
+  return folder ? wait_for_all(sessions_at(*folder), {pins_part()}) : give_up(folder.error());
 }
 
 int unpin(const PinOptions& options) {
-  const auto done = set_pin(options, false);
+  const auto done = set_pin(options.path.value_or(""), false);
   return done ? kExitDone : give_up(done.error());
 }
 

@@ -18,11 +18,11 @@ struct PinOptions {
 /// Pins the path, and waits until its contents are here; or lists the pins. Both return the exit code.
 int pin(const PinOptions& options);
 int unpin(const PinOptions& options);
-/// Sets or removes the pin of `options.path`, and does not wait. Returns the socket of the daemon that has it.
-Result<std::string> set_pin(const PinOptions& options, bool is_pinned);
+/// Sets or removes the pin of a path through its mount, and does not wait. Returns the folder that it has asked.
+Result<std::string> set_pin(const std::string& path, bool is_pinned);
 /// Evicts the path, and waits until its large files are gone; or lists the evicted paths. Returns the exit code.
 int evict(const PinOptions& options);
 /// As set_pin().
-Result<std::string> set_eviction(const PinOptions& options);
+Result<std::string> set_eviction(const std::string& path);
 
 }  // namespace kinfs::daemon

@@ -102,7 +102,7 @@ Part room_part() {
 }
 
 /// The last part of `sync`: says what the wait does not cover.
-Left print_limits(const Status& status, Session& /*session*/) {
+Left print_limits(const Status& status, Session& session) {
   ProgressLine::erase();
   std::vector<std::string> near, away;
   for (const auto& h : status.hosts) {
@@ -122,7 +122,9 @@ Left print_limits(const Status& status, Session& /*session*/) {
     complain(fmt::format("some large files are {}; `kinfs not-here` lists them",
                          status.own_copy.short_of_room ? "not here for lack of room" : "evicted"));
   }
-  for (const auto& path : gone_pins(status)) complain(gone_pin_words(path));
+  auto own = status;
+  if (!session.mount().empty()) show_own_choices(own, mounted_through(socket_of_mount(session.mount(), "")));
+  for (const auto& path : gone_pins(own)) complain(gone_pin_words(path));
   return {};
 }
 

@@ -16,7 +16,7 @@ constexpr std::uint64_t kLongestPauseS = 366ull * 86'400;
 
 /// Returns the status afterwards.
 Result<Status> set_line(const std::string& socket, const std::vector<std::string>& words) {
-  auto session = Session::open(socket_path_of(socket));
+  auto session = Session::open_as_user(socket);
   if (!session) return pass(std::move(session));
   return session->admin("line", words).and_then(status_from);
 }

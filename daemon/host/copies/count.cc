@@ -43,6 +43,7 @@ CopyCount::CopyCount(const NameWalk::Parts& parts, CountRequest request, std::ve
       walk_(parts, request_.path, report_,
             [this](CountedFile file, const RowKey& row, const Version& version, Census::Rows rows) {
               if (request_.only_local && file.kind != CountedFile::Kind::kLocal) return;
+              if (request_.only_lacked && !version.tree) return;
               auto& lot = file.kind == CountedFile::Kind::kLocal ? local_ : shared_;
               lot.census->add(row, version, rows);
               lot.files.push_back(std::move(file));
@@ -103,6 +104,11 @@ void CopyCount::judge(CountedFile file, const Copies& copies, const std::vector<
   file.is_at_risk = !has_enough;
   file.is_at_stake = copies.is_at_stake;
   add_to_report(file, report_);
+  if (request_.only_lacked) {
+    const auto& [has_some, lacks_some] = copies.shares.front();
+    if (!has_some || lacks_some) judged_.push_back(std::move(file));
+    return;
+  }
   const bool is_meant = file.path == request_.path || file.path.starts_with(request_.path + kOwnHostWords);
   const bool is_named = file.is_at_risk || file.is_at_stake || request_.names_all || is_meant;
   if (!is_named || file.kind == CountedFile::Kind::kKey) return;

@@ -84,13 +84,6 @@ Holding Holdings::of(const Wanted& wanted) const {
   return {part.level == 1 && has_span(part, **node) ? kWhole : kTop, wanted.wants_node ? **node : Bytes()};
 }
 
-std::optional<std::vector<FilePart>> Holdings::rest_of(const FilePart& part) const {
-  const bool has_spans = part.level > 1;
-  const auto held = of({.part = part, .wants_node = has_spans});
-  if (held.extent != (has_spans ? Holding::Extent::kTop : Holding::Extent::kWhole)) return std::nullopt;
-  return part.children(held.node);
-}
-
 std::uint64_t Holdings::sum(Shard shard) const {
   const bool is_of_blocks = shard < kPartitions;
   if (is_of_blocks ? store_.has_damage_in(shard) : node_.rows_waiting() != 0) return kNoSum;

@@ -70,9 +70,6 @@ class Holdings {
 
   /// Anything that cannot be read counts as absent.
   Holding of(const Wanted& wanted) const;
-  /// Returns nullopt if a block of the part is missing. Otherwise returns the parts below it that are still to be
-  /// looked at, since a file may have millions of blocks.
-  std::optional<std::vector<FilePart>> rest_of(const FilePart& part) const;
 
   static constexpr std::uint64_t kNoSum = 0, kEmptySum = 1;
   /// Returns a sum of the rows of a shard of files or keys, or of the blocks of a whole partition. Hosts with equal

@@ -21,6 +21,7 @@ bool lies_in(const std::string& path, const std::string& folder) {
 NameWalk::NameWalk(Parts parts, const std::string& path, CountReport& report, Visit visit)
     : parts_(std::move(parts)), report_(report), visit_(std::move(visit)) {
   if (parts_.for_user) begin_for_user();
+  if (parts_.is_of_mounts) key_partition_ = kPartitions;
   if (path.empty()) return;
   wanted_ = path.substr(0, path.find_last_not_of('/') + 1);
   key_partition_ = kPartitions;
@@ -92,6 +93,10 @@ Task<Unit> NameWalk::begin() {
   for (const auto& volume : fs::volumes_in(tops.rows.rows)) {
     const auto top = fs::top_of(volume);
     const auto path = fs::path_prefix_of(volume);
+    if (parts_.is_of_mounts) {
+      push({top, path});
+      continue;
+    }
     auto listing = snapshots.list(top);
     const auto list = co_await listing;
     if (!list && (!wanted_ || lies_in(*wanted_, path))) leave_out(snapshot_path(path, "*"), list.error());
@@ -113,9 +118,9 @@ void NameWalk::take_row(const Folder& folder, const RowKey& key, const Row& row,
   using enum CountedFile::Kind;
   const auto kind = !folder.snapshot.empty() ? kSnapshot : fs::is_local(folder.id) ? kLocal : kFile;
   const auto take = [&](const std::string& name, const fs::Entry& entry, const Version& version) {
-    auto path = folder.path + "/" + name;
+    const auto path = folder.path + "/" + name;
     if (enter(folder, name, entry) || !is_wanted(path)) return;
-    CountedFile file{with_own_host(std::move(path), entry), entry.size, kind};
+    CountedFile file{parts_.is_of_mounts ? path : with_own_host(path, entry), entry.size, kind};
     if (kind == kLocal) file.contents = bytes_view(fs::content_digest(entry));
     visit_(std::move(file), key, version, origin);
   };
@@ -128,7 +133,9 @@ void NameWalk::take_row(const Folder& folder, const RowKey& key, const Row& row,
   }
   const auto name = fs::name_of(key.sort_key);
   if (name.empty() || !row.is_live()) return;
-  for (const auto& shown : fs::view_of(row, name).names_of_all_hosts())
+  const auto names = parts_.is_of_mounts ? fs::view_of(row, name, {}, parts_.own.node.self()).names
+                                         : fs::view_of(row, name).names_of_all_hosts();
+  for (const auto& shown : names)
     take(folder.link.empty() ? shown.name : fs::linked_name(shown, folder.link), shown.entry, shown.version);
 }
 
@@ -150,6 +157,7 @@ Task<Unit> NameWalk::read_folder(Folder folder) {
   const bool is_past = !folder.snapshot.empty();
   const auto prefix = is_past ? fs::partition_key(folder.id) : Bytes();
   RowKey key{kVolumeHome, is_past ? folder.snapshot : fs::partition_key(folder.id)};
+  if (parts_.is_of_mounts && fs::is_local(folder.id)) co_return Unit{};
   auto checking = may_list(folder);
   const bool is_open = co_await checking;
   if (!is_open) co_return Unit{};

@@ -24,6 +24,7 @@ class NameWalk {
     Client& client;
     fs::Env& env;
     std::optional<settle::UserCount> for_user = {};
+    bool is_of_mounts = false;  // only the shared files that a mount of this host shows, under the names that it shows
   };
   /// See CountRequest for `path`. The walk notes its progress in `report`, and the places that it leaves out.
   NameWalk(Parts parts, const std::string& path, CountReport& report, Visit visit);

@@ -178,9 +178,11 @@ Result<CopyService::Job> CopyService::job_for(const CountRequest& request, const
                                    .roams = node.roams(node.self()),
                                    .is_leaving = own.is_leaving,
                                    .free_bytes = own.free_bytes}}};
-  for (const auto& [id, other] : words_.others()) witnesses.push_back(other);
+  for (const auto& [id, other] : words_.others()) {
+    if (!request.only_lacked) witnesses.push_back(other);
+  }
   const auto of_local = local_().map([](const CopyService* one) { return one != nullptr ? &one->sources_ : nullptr; });
-  const NameWalk::Parts parts{sources_, of_local, parts_.client, parts_.env, for_user};
+  const NameWalk::Parts parts{sources_, of_local, parts_.client, parts_.env, for_user, request.only_lacked};
   return Job{std::make_shared<CopyCount>(parts, request, std::move(witnesses)),
              request.intent == CountRequest::Intent::kGiveUp, user_call};
 }
@@ -212,7 +214,7 @@ void CopyService::count_for_user(const Call& call, const Reply& reply) {
   settle::UserCount asked;
   if (call.arguments.size() != 1 || !asked.ParseFromString(call.arguments.front()))
     return reply(Error{Errc::kInvalid, "count-for-user takes one call"});
-  const CountRequest request{.id = asked.id(), .names_all = !asked.names().empty()};
+  const CountRequest request{.id = asked.id(), .names_all = !asked.names().empty(), .only_lacked = asked.only_lacked()};
   asked.clear_id();
   count(request, asked,
         [reply](const Result<CountReport>& report) { reply(to_answer(report.map(CountCall::encode_response))); });

@@ -33,7 +33,6 @@ class CopyService : public Service {
   void refresh();
   /// Whether the status has all changes here so far, and the words that were announced.
   bool is_current() const { return !is_member() || (watch_.is_current() && !words_.is_asking()); }
-  const Holdings& holdings() const { return holdings_; }
   const CopySources& sources() const { return sources_; }
   /// See CountRequest::Intent::kGiveUp, and CountedHost::is_leaving.
   void give_up();

@@ -7,6 +7,7 @@
 #include "daemon/host/host.h"
 #include "fs/format/links.h"
 #include "fs/format/tops.h"
+#include "fs/settle/finder.h"
 #include "storage/model/record_codec.h"
 
 namespace kinfs::daemon {
@@ -46,9 +47,27 @@ std::vector<Command> ChoiceKeeper::commands() {
       return done.map([] { return Bytes("{}"); });
     });
   };
-  return {{"pin", Access::kUsers, by(std::bind_front(&ChoiceKeeper::pin, this))},
+  return {{fs::kChoicesCommand, Access::kUsers, answer_with([this](const Arguments&) { return all_choices(); }),
+           Command::When::kAtOnce},
+          {"pin", Access::kUsers, by(std::bind_front(&ChoiceKeeper::pin, this))},
           {"unpin", Access::kUsers, by(std::bind_front(&FolderChoices::unpin, &choices_))},
           {"evict", Access::kUsers, by(std::bind_front(&ChoiceKeeper::evict, this))}};
+}
+
+Bytes ChoiceKeeper::all_choices() const {
+  Status status;
+  pin_keeper_.report(status);
+  report(status);
+  settle::Choices out;
+  for (const auto* list : {&status.own_copy.pins, &status.own_copy.evictions}) {
+    for (const auto& one : *list) {
+      auto& choice = *out.add_all();
+      choice.set_path(one.path);
+      choice.set_is_found(one.found);
+      choice.set_is_eviction(list == &status.own_copy.evictions);
+    }
+  }
+  return out.SerializeAsString();
 }
 
 Result<void> ChoiceKeeper::pin(const std::string& path) {

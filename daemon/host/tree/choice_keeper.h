@@ -1,6 +1,7 @@
 // Takes the users' choices of files for this host, and carries out the evictions among them:
 //
 //   pin PATH, unpin PATH, evict PATH   PATH is as fs::split_volume() takes it; status has the choices in own_copy
+//   choices                            see fs::kChoicesCommand
 //
 // Other hosts know no paths of blocks. So a host with an evicted path says that it is short of room, and gets no block
 // unasked. This service then fetches the files outside of the evicted paths while there is room, and asks the node to
@@ -38,6 +39,7 @@ class ChoiceKeeper : public Service {
   };
   bool is_on() const { return !choices_.evicted().empty() && node_.roams(node_.self()); }
   bool can_work() const;
+  Bytes all_choices() const;
   Result<void> pin(const std::string& path);
   Result<void> evict(const std::string& path);
   void choices_changed();

@@ -1,4 +1,4 @@
-// The buttons that change this host. The overview has `pins` only if the user may give it commands.
+// The buttons that change this host. On a laptop, each user of the mount gets those for pins and pauses.
 import {card, h, notify, openDialog, withCode} from './dom.js';
 import {act, ask} from './server.js';
 import {nameText, pathLabel, topOf} from './words.js';
@@ -21,27 +21,32 @@ function offerPause() {
     [button('For an hour', {for: '1h'}), button('Until I resume', {})]);
 }
 
-export const hostButtons = ({pins, status: {line}}) => pins && [
-  h('button', {onclick: invite}, 'Invite a host…'),
-  line && (line.paused ? h('button.primary', {onclick: () => act('pause', {undo: 'yes'}, 'Resumed')}, 'Resume') :
+export const hostButtons = ({has_socket: hasSocket, status: {line, node}}) => [
+  hasSocket && h('button', {onclick: invite}, 'Invite a host…'),
+  (hasSocket || node.roaming) && (line.paused ?
+    h('button.primary', {onclick: () => act('pause', {undo: 'yes'}, 'Resumed')}, 'Resume') :
     h('button', {onclick: offerPause}, 'Pause…')),
 ];
 
+/** The notice of a mass change names the command that the button stands for. */
+export const noticeBanner = notice => h('p.banner.warn', withCode(notice), notice.includes('--dismiss-alarms') &&
+  [' ', h('button', {onclick: () => act('dismiss', {}, 'Dismissed')}, 'Dismiss')]);
+
 export function pinButton({pins, status}, path) {
-  if (!pins || !status.node.roaming) return null;
+  if (!status.node.roaming) return null;
   return pins.includes(path) ? h('button', {onclick: () => act('pin', {path, undo: 'yes'}, 'Unpinned')}, 'Unpin') :
     h('button', {onclick: () => act('pin', {path}, 'Pinned; the files come in the background')}, 'Pin to this host');
 }
 
 /** Returns {path, word} for the pin or the eviction that holds for a path: the nearest one at or above it. */
-export function choiceOf({pins = [], evictions = []}, path) {
+export function choiceOf({pins, evictions}, path) {
   const covers = top => topOf(top) === topOf(path) && (top === '' || `${path}/`.startsWith(`${top}/`));
   return [...pins.map(top => ({path: top, word: 'pinned'})), ...evictions.map(top => ({path: top, word: 'evicted'}))]
     .filter(choice => covers(choice.path)).sort((a, b) => b.path.length - a.path.length)[0];
 }
 
 export function choiceButtons(overview, path) {
-  if (!overview.pins || !overview.status.node.roaming) return null;
+  if (!overview.status.node.roaming) return null;
   const choice = choiceOf(overview, path) || {};
   const button = (label, call, query, success) => h('button',
     {onclick: () => act(call, {path, ...query}, success), 'aria-label': `${label} ${nameText(path)}`}, label);
@@ -55,7 +60,7 @@ export function choiceButtons(overview, path) {
 
 export function pinsCard(overview) {
   const {pins, status} = overview;
-  return pins && status.node.roaming && card('Pinned', `always on ${status.node.name}`, pins.length === 0 ?
+  return status.node.roaming && card('Pinned', `always on ${status.node.name}`, pins.length === 0 ?
     h('p.muted', 'To pin a file or folder, look for it under Files.') :
     h('ul.rows', {id: 'pins'}, pins.map(path => h('li',
       h('a.grow', {href: `#history/${path}`}, path ? pathLabel(path) : 'All files'), pinButton(overview, path)))));

@@ -1,5 +1,5 @@
 // The first view: verdict, hosts, volumes, copying, space, copies, backup and recent changes.
-import {hostButtons, pinsCard} from './controls.js';
+import {hostButtons, noticeBanner, pinsCard} from './controls.js';
 import {card, empty, h, icon, withCode} from './dom.js';
 import {backupCard, copiesCard} from './safety.js';
 import {ask} from './server.js';
@@ -131,7 +131,7 @@ export class Overview {
       this.page.draw();
     };
     return [trouble ? h('section.verdict', h('h1', 'Last known state')) : verdict(overview),
-      status.notices.map(notice => h('p.banner.warn', withCode(notice))), h('div.board',
+      status.notices.map(noticeBanner), h('div.board',
         h('div', hostsCard(status), volumes.length > 1 && volumesCard(volumes), changesCard(overview.changes),
           spaceCard(status, this.past)),
         h('div', this.page.copying.draw(), copiesCard(status, this.counted, !this.isCounting && countNow),

@@ -20,7 +20,7 @@ class AdminTest : public cluster::GivingTest {
     GivingTest::SetUp();
     const auto of_clients = [this]() -> const cluster::UnixServerCounters& { return clients; };
     admin.emplace(
-        own, *node, holdings.emplace(*node, damage, cluster::PlantedBug{}),
+        own, *node,
         CutSwitch{[](const std::set<NodeId>&) {}, [this]() -> const std::set<NodeId>& { return cut; },
                   [this]() -> const cluster::TransportCounters& { return transport; }, of_clients, of_clients},
         cluster::make_key_pair(), "run", [this] { return node_status(*node, "host1", {}, {}, now); },
@@ -43,8 +43,6 @@ class AdminTest : public cluster::GivingTest {
   const std::set<NodeId> cut;
   const cluster::TransportCounters transport{};
   const cluster::UnixServerCounters clients{};
-  DamageLog damage{disk};
-  std::optional<Holdings> holdings;
   std::optional<Admin> admin;
 };
 
@@ -86,31 +84,11 @@ TEST_F(AdminTest, OtherHostsMayOnlyAskWhetherThisOneIsReady) {
 }
 
 TEST_F(AdminTest, ARequestWithoutItsArgumentsIsRefused) {
-  for (const std::string command : {"identity", "identity-done", "has-blocks"}) {
+  for (const std::string command : {"identity", "identity-done"}) {
     const auto answer = call({command, {}});
     const auto* error = std::get_if<Error>(&answer);
     ASSERT_NE(error, nullptr) << command;
     EXPECT_EQ(error->code, Errc::kInvalid) << error->text;
-  }
-}
-
-TEST_F(AdminTest, HasBlocksNamesTheSubtreesThatAreLeft) {
-  const auto ask = [this](const Json& arguments) {
-    const auto answer = call({"has-blocks", arguments.get<std::vector<std::string>>()});
-    const auto* found = std::get_if<cluster::AdminAnswer>(&answer);
-    return found != nullptr ? Json::parse(found->body) : Json();
-  };
-  const auto below = sha256("a node that is not here");
-  const auto root = Bytes(bytes_view(cluster::kHole)) + Bytes(bytes_view(below));
-  ASSERT_TRUE(disk.put_block({kVolumeHome, "file", 0, sha256(root)}, share(root)));
-  const auto file = to_hex("file"), hash = to_hex(bytes_view(sha256(root)));
-  const auto top = ask({file, "2", "0", hash});
-  EXPECT_EQ(top.at("has"), true);
-  ASSERT_EQ(top.at("left"), Json::array({{file, "1", "1", to_hex(bytes_view(below))}}));
-  EXPECT_EQ(ask(top.at("left").at(0)).at("has"), false);
-  for (const auto& wrong : {Json{"x", "2", "0", hash}, Json{file, "9", "0", hash}, Json{file, "2", "-1", hash},
-                            Json{file, "2", "0", hash + "00"}}) {
-    EXPECT_TRUE(ask(wrong).is_null()) << wrong;
   }
 }
 

@@ -18,8 +18,10 @@ class HeldBlocksTest : public cluster::CoreTest {
   }
   bool has(const FilePart& subtree) {
     const DamageLog log(disk);
-    const auto left = Holdings(node.value(), log, {}).rest_of(subtree);
-    return left && std::all_of(left->begin(), left->end(), [this](const FilePart& below) { return has(below); });
+    const bool has_spans = subtree.level > 1;
+    const auto held = Holdings(node.value(), log, {}).of({.part = subtree, .wants_node = has_spans});
+    return held.extent == (has_spans ? Holding::Extent::kTop : Holding::Extent::kWhole) &&
+           std::ranges::all_of(subtree.children(held.node), [this](const FilePart& below) { return has(below); });
   }
 
   std::vector<BlockKey> blocks;
