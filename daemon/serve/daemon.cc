@@ -24,6 +24,7 @@
 #include "cluster/net/pause_watch.h"
 #include "cluster/net/unix_server.h"
 #include "cluster/net/zmq_transport.h"
+#include "daemon/base/config_link.h"
 #include "daemon/base/disk_note.h"
 #include "daemon/base/history_handover.h"
 #include "daemon/base/old_mounts.h"
@@ -257,6 +258,7 @@ Result<Bytes> Daemon::Impl::look_at_last_run() {
 Result<void> Daemon::Impl::open_store() {
   if (auto made = make_data_dir(config.data_dir); !made) return made;
   if (auto made = make_socket_dir(config.socket); !made) return made;
+  if (auto linked = link_to_config(config); !linked) return linked;
   auto opened = open_past_damaged_log(config, config.data_dir);
   if (!opened) return pass(std::move(opened));
   store = std::move(*opened);

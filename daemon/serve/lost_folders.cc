@@ -221,8 +221,8 @@ class LostFolders {
     auto attributes = fs::merge_attributes(row);  // outdated rules for local folders are better than none
     attributes.own_host = own_host_of(id);
     attributes.mode = S_IRWXU;
-    attributes.uid = ::geteuid();
-    attributes.gid = ::getegid();
+    attributes.uid = kind_.ids.users().stored(::geteuid());
+    attributes.gid = kind_.ids.groups().stored(::getegid());
     attributes.mode_set = attributes.owner_set = clock_;
     attributes.uid_set = attributes.gid_set = std::nullopt;
     attributes.openings.clear();

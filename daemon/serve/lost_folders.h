@@ -14,6 +14,7 @@
 
 #include "cluster/core/layout/layout.h"
 #include "daemon/base/remains.h"
+#include "fs/mount/id_map.h"
 
 namespace kinfs::daemon {
 
@@ -26,6 +27,8 @@ struct SalvagedStore {
   bool confirms_alone = false;      // W is 1, so a confirmed write may have neither a copy nor a hint
   NodeId self{};
   std::vector<cluster::Layout> layouts = {};  // the active ones
+
+  fs::IdMap ids = {};  // of this host's mounts
 
   /// Whether the last change of a row may have reached none of its other owners.
   bool is_unsent(Remains& remains, const RowKey& key) const;

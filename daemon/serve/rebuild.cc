@@ -7,6 +7,8 @@
 #include "cluster/core/layout/layout_history.h"
 #include "cluster/net/zmq_transport.h"
 #include "daemon/serve/notify.h"
+#include "fs/format/tops.h"
+#include "fs/mount/kept_ids.h"
 #include "storage/base/whole_file.h"
 #include "storage/disk/damage.h"
 #include "storage/disk/log_mark.h"
@@ -73,6 +75,7 @@ Result<SalvageOptions> plan_repair(const Config& config, const std::string& path
   Remains remains(**store);
   auto kind =
       path == config.data_dir ? kind_of_shared(**store, config) : SalvagedStore{.host = config.name, .is_local = true};
+  kind.ids = fs::ids_of_mount(config.socket, fs::kHomeName, {}).value_or(fs::IdMap());
   // A lost record of the log leaves an earlier state of its rows, as a power cut does.
   kind.keeps_doubtful_rows = !kind.has_copies || (*store)->files().has_lost_writes();
   const auto says = [report](const std::string& line) { report->append(line).push_back('\n'); };

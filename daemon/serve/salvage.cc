@@ -8,6 +8,8 @@
 #include "daemon/serve/local_node.h"
 #include "daemon/serve/lost_folders.h"
 #include "daemon/serve/rebuild.h"
+#include "fs/format/tops.h"
+#include "fs/mount/kept_ids.h"
 #include "storage/base/printable.h"
 #include "storage/disk/raw_files.h"
 #include "storage/disk/rocks_store.h"
@@ -45,7 +47,8 @@ Result<void> salvage_store(const Config& config, const std::string& path, bool i
   std::set<fs::NamePlace> named;
   if (const auto store = OfflineStore::open(path, options.log_end)) {  // else the salvage itself reports the reason
     Remains remains(**store);
-    const auto kind = is_local ? SalvagedStore{.host = config.name, .is_local = true} : kind_of_shared(**store, config);
+    auto kind = is_local ? SalvagedStore{.host = config.name, .is_local = true} : kind_of_shared(**store, config);
+    kind.ids = fs::ids_of_mount(config.socket, fs::kHomeName, {}).value_or(fs::IdMap());
     const auto says = [](const std::string& line) { fmt::print("{}\n", line); };
     options.new_rows = renew_lost_folders(**store, remains, kind, says, [] {});
     if (const auto& read = (*store)->files().failure(); !read) return read;

@@ -113,7 +113,7 @@ struct FuseServer::Impl final : KernelCache {
 using Server = FuseServer::Impl;
 
 inline Server& server_of(fuse_req_t req) { return *static_cast<Server*>(fuse_req_userdata(req)); }
-inline const IdMap& ids_of(fuse_req_t req) { return server_of(req).options.ids; }
+inline const IdMap& ids_of(fuse_req_t req) { return server_of(req).options.ids->now(); }
 
 inline void drop_stale_names(Server& server) {
   for (auto& name : server.filesystem.take_stale_names()) server.drop_name(std::move(name));
@@ -141,7 +141,8 @@ void run(fuse_req_t req, Kind kind, About about, Call call, Reply reply) {
 
 inline Caller caller_of(fuse_req_t req) {
   const auto* context = fuse_req_ctx(req);
-  return Caller{ids_of(req).users().stored(context->uid), ids_of(req).groups().stored(context->gid),
+  const auto& ids = ids_of(req);
+  return Caller{ids.users().stored(context->uid), ids.groups().stored(context->gid),
                 static_cast<std::uint32_t>(context->pid), context->umask, server_of(req).clears_set_id};
 }
 

@@ -78,7 +78,7 @@ constexpr auto kReplyDone = [](Server&, fuse_req_t req, Unit) { fuse_reply_err(r
 
 /// Takes back the count of a lookup whose reply the kernel did not accept.
 constexpr auto kReplyEntry = [](Server& server, fuse_req_t req, Found found) {
-  const auto entry = entry_of(found, server.options.ids);
+  const auto entry = entry_of(found, server.options.ids->now());
   if (fuse_reply_entry(req, &entry) == 0) {
     server.filesystem.told(found.attr);
   } else if (found.attr.node != 0) {
@@ -87,7 +87,7 @@ constexpr auto kReplyEntry = [](Server& server, fuse_req_t req, Found found) {
 };
 
 constexpr auto kReplyAttr = [](Server& server, fuse_req_t req, Attr attr) {
-  const auto st = stat_of(attr, server.options.ids);
+  const auto st = stat_of(attr, server.options.ids->now());
   if (fuse_reply_attr(req, &st, seconds(attr.valid_ms)) == 0) server.filesystem.told(attr);
 };
 
@@ -148,8 +148,9 @@ void op_setattr(fuse_req_t req, fuse_ino_t node, struct stat* st, int set, fuse_
   clock_gettime(CLOCK_REALTIME, &now);
   Change change;
   if (set & FUSE_SET_ATTR_MODE) change.mode = st->st_mode & 07777;
-  if (set & FUSE_SET_ATTR_UID) change.uid = ids_of(req).users().stored_by_chown(st->st_uid);
-  if (set & FUSE_SET_ATTR_GID) change.gid = ids_of(req).groups().stored_by_chown(st->st_gid);
+  const auto& ids = server_of(req).options.ids->now((set & (FUSE_SET_ATTR_UID | FUSE_SET_ATTR_GID)) != 0);
+  if (set & FUSE_SET_ATTR_UID) change.uid = ids.users().stored_by_chown(st->st_uid);
+  if (set & FUSE_SET_ATTR_GID) change.gid = ids.groups().stored_by_chown(st->st_gid);
   if (set & FUSE_SET_ATTR_SIZE) change.size = static_cast<std::uint64_t>(st->st_size);
   if (set & FUSE_SET_ATTR_MTIME) change.mtime_ns = stored_time(st->st_mtim);
   if (set & FUSE_SET_ATTR_ATIME) change.atime_ns = stored_time(st->st_atim);
@@ -263,7 +264,7 @@ void op_create(fuse_req_t req, fuse_ino_t parent, const char* name, mode_t mode,
         auto out = info;
         out.fh = created.opened.handle;
         out.keep_cache = created.opened.keep_cache;
-        const auto entry = entry_of(created.found, server.options.ids);
+        const auto entry = entry_of(created.found, server.options.ids->now());
         if (fuse_reply_create(r, &entry, &out) == 0) return note_open(server, entry.ino, out);
         server.filesystem.release(created.opened.handle);
         server.filesystem.forget(created.found.attr.node, 1);
@@ -365,7 +366,7 @@ void reply_names(Server& server, fuse_req_t req, const std::vector<Listed>& name
     std::size_t length = 0;
     if (!full && plus) {
       fuse_entry_param entry{};
-      if (name.found) entry = entry_of(*name.found, server.options.ids);
+      if (name.found) entry = entry_of(*name.found, server.options.ids->now());
       if (!name.found) entry.attr.st_ino = name.node;
       if (!name.found) entry.attr.st_mode = format_of(name.type);
       length = fuse_add_direntry_plus(req, buffer.data() + used, size - used, name.name.c_str(), &entry,

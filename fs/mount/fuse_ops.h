@@ -18,7 +18,7 @@
 #include <vector>
 
 #include "fs/files/filesystem.h"
-#include "fs/mount/id_map.h"
+#include "fs/mount/live_ids.h"
 #include "storage/base/result.h"
 
 namespace kinfs::fs {
@@ -31,7 +31,7 @@ struct FuseOptions {
   std::string directory;
   std::string device;                       // of the mount to continue, as device() returned it
   std::vector<std::string> kernel_options;  // ro, nosuid, … as mount(8) has them
-  IdMap ids;
+  LiveIds* ids = nullptr;                   // must be set
   PastTree* past = nullptr;  // shown as .kinfs
   bool allow_other = false;
   bool debug = false;
@@ -67,6 +67,8 @@ class FuseServer {
   /// Makes the kernel drop its pages of these nodes, and the names that lead elsewhere, soon. Call it without the
   /// strand.
   void invalidate(const std::vector<std::uint64_t>& nodes);
+  /// Makes the kernel drop the owners and ACLs of all nodes, soon. Call it without the strand.
+  void forget_owners();
   /// Has the kernel write what programs have changed through shared memory maps. Returns false if that takes longer
   /// than ten seconds. Call it without the strand, while another thread calls serve_next().
   bool write_back_maps();

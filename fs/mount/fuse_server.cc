@@ -133,11 +133,12 @@ void FuseServer::begin(std::function<void()> ready) {
   if (impl_->resumed) repeat_init(*impl_);
   const std::lock_guard lock(impl_->strand);
   impl_->filesystem.tell(impl_.get());
-  impl_->filesystem.check_groups([&ids = impl_->options.ids](const Caller& caller, std::uint32_t gid) {
+  impl_->filesystem.check_groups([live = impl_->options.ids](const Caller& caller, std::uint32_t gid) {
+    const auto& ids = live->now();
     return caller.uid == ids.users().stored(0) || caller.gid == ids.groups().stored(ids.groups().shown(gid)) ||
            std::ranges::count(groups_of_process(static_cast<pid_t>(caller.thread)), ids.groups().shown(gid)) != 0;
   });
-  if (impl_->options.ids.hides_owners()) impl_->filesystem.local_folders().hide_owners();
+  if (impl_->options.ids->now().hides_owners()) impl_->filesystem.local_folders().hide_owners();
   impl_->filesystem.locks().tell(&*impl_->locks);
 }
 
@@ -179,6 +180,15 @@ void FuseServer::invalidate(const std::vector<std::uint64_t>& nodes) {
   const std::lock_guard lock(impl_->strand);
   drop_stale_names(*impl_);
   impl_->drop_pages(nodes);
+}
+
+void FuseServer::forget_owners() {
+  std::vector<std::uint64_t> nodes{kRootNode};
+  const std::lock_guard lock(impl_->strand);
+  for (const auto& [node, inode] : impl_->filesystem.shared().inodes.all()) nodes.push_back(node);
+  impl_->pages->add([&server = *impl_, nodes = std::move(nodes)] {
+    for (const auto node : nodes) server.drop_attributes(node);
+  });
 }
 
 bool FuseServer::write_back_maps() {

@@ -30,14 +30,42 @@ std::pair<std::string_view, std::string_view> split_at(std::string_view text, ch
 
 }  // namespace
 
-std::uint32_t IdMap::Numbers::swapped(std::uint32_t number) const {
-  const auto it = swaps_.find(number);
-  return it == swaps_.end() ? number : it->second;
+std::uint32_t IdMap::Numbers::mapped(const Map& map, std::uint32_t number) {
+  const auto it = map.find(number);
+  return it == map.end() ? number : it->second;
+}
+
+/// Of two names with one hash, the second stays without a number.
+void IdMap::Numbers::add(std::uint32_t here, std::uint32_t stored) {
+  if (stored_.contains(here) || here_.contains(stored)) return;
+  stored_[here] = stored;
+  here_[stored] = here;
+}
+
+void IdMap::Numbers::go_by_names(const People& people, const Accounts::Numbers& bound, const Accounts::Numbers& local) {
+  if (has_pairs_) return;
+  for (const auto& [login, number] : local) {
+    const auto name = people.name_in_cluster(login);
+    add(number, bound.contains(name) ? bound.at(name) : hashed_number(name));
+  }
+  for (const auto& [name, number] : bound) add(hashed_number(name), number);
+  // A number that now stands for a person, and has no account here, takes the one that its chain has left free.
+  for (const auto& [stored, here] : Map(here_)) {
+    if (stored_.contains(stored)) continue;
+    auto first = here;
+    while (here_.contains(first)) first = here_.at(first);
+    add(stored, first);
+  }
+}
+
+void IdMap::go_by_names(const People& people, const Accounts& local) {
+  users_.go_by_names(people, people.bound.users, local.users);
+  groups_.go_by_names(people, people.bound.groups, local.groups);
 }
 
 std::optional<std::uint32_t> IdMap::Numbers::stored_by_chown(std::uint32_t here) const {
   if (here == all_) return std::nullopt;
-  return swapped(here);
+  return stored(here);
 }
 
 bool IdMap::is_option(std::string_view name) {
@@ -70,16 +98,17 @@ Result<void> IdMap::take_option(std::string_view option) {
   }
   const std::map<std::uint32_t, std::uint32_t> both{{*stored, *here}, {*here, *stored}};
   for (const auto& [from, to] : both) {
-    const auto earlier = numbers.swaps_.find(from);
-    if (earlier == numbers.swaps_.end() || earlier->second == to) continue;
+    const auto earlier = numbers.stored_.find(from);
+    if (earlier == numbers.stored_.end() || earlier->second == to) continue;
     return refuse(
         fmt::format("{} is swapped with {} already; name each number in one {} only", from, earlier->second, name));
   }
-  numbers.swaps_.insert(both.begin(), both.end());
+  for (const auto& [from, to] : both) numbers.add(from, to);
+  numbers.has_pairs_ = true;
   return {};
 }
 
-Bytes IdMap::swapped_acl(ByteView acl) const {
+Bytes IdMap::mapped_acl(ByteView acl, Numbers::Map Numbers::*map) const {
   Bytes out(acl);
   posix_acl_xattr_header header{};
   if (acl.size() <= sizeof header) return out;
@@ -92,7 +121,7 @@ Bytes IdMap::swapped_acl(ByteView acl) const {
   for (auto& entry : entries) {
     const auto tag = le16toh(entry.e_tag);
     if (tag != ACL_USER && tag != ACL_GROUP) continue;
-    entry.e_id = htole32((tag == ACL_USER ? users_ : groups_).swapped(le32toh(entry.e_id)));
+    entry.e_id = htole32(Numbers::mapped((tag == ACL_USER ? users_ : groups_).*map, le32toh(entry.e_id)));
   }
   const auto rank = [](const posix_acl_xattr_entry& entry) {
     return std::pair(le16toh(entry.e_tag), le32toh(entry.e_id));

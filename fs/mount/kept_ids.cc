@@ -21,21 +21,27 @@ std::string whole_socket_path(const std::string& socket) {
   return error ? socket : whole.string();
 }
 
-/// Returns none if the file is absent, or that of another socket or user.
-Result<std::vector<std::string>> read_kept_ids(const std::string& file, const std::string& socket) {
-  constexpr std::size_t kMostFileBytes = 1 << 20;
-  std::vector<std::string> out;
+/// Returns the lines after the first; nullopt if the file is absent, or that of another socket or user.
+Result<std::optional<std::string>> read_kept(const std::string& file, const std::string& socket) {
+  constexpr std::size_t kMostFileBytes = 4 << 20;
   struct stat st {};
   if (::lstat(file.c_str(), &st) != 0) {
-    if (errno == ENOENT || errno == ENOTDIR || errno == EACCES || errno == ENAMETOOLONG) return out;
+    if (errno == ENOENT || errno == ENOTDIR || errno == EACCES || errno == ENAMETOOLONG) return std::nullopt;
     return file_error("cannot read", file, errno);
   }
-  if (st.st_uid != 0 && st.st_uid != ::geteuid()) return out;
+  if (st.st_uid != 0 && st.st_uid != ::geteuid()) return std::nullopt;
   auto text = read_whole_file(file, kMostFileBytes);
   if (!text) return pass(std::move(text));
-  std::istringstream lines(*text);
+  const auto head = whole_socket_path(socket) + "\n";
+  return text->starts_with(head) ? std::optional(text->substr(head.size())) : std::nullopt;
+}
+
+Result<std::vector<std::string>> read_kept_ids(const std::string& file, const std::string& socket) {
+  auto text = read_kept(file, socket);
+  if (!text) return pass(std::move(text));
+  std::vector<std::string> out;
+  std::istringstream lines(text->value_or(""));
   std::string line;
-  if (!std::getline(lines, line) || line != whole_socket_path(socket)) return out;
   for (IdMap trial; std::getline(lines, line); out.push_back(line)) {
     if (const auto taken = trial.take_option(line); !taken)
       return fail(Errc::kRefused, fmt::format("correct or remove {}: {}", file, taken.error().text));
@@ -53,11 +59,41 @@ std::vector<std::string> kept_ids_prefixes(const std::string& socket) {
     for (std::filesystem::directory_iterator it(folder + "/instances", error), end; it != end; it.increment(error))
       out.push_back(it->path() / "mount-");
   }
+  if (auto linked = prefix_by_config_link(socket); !linked.empty()) out.push_back(std::move(linked));
   out.push_back(whole_socket_path(socket) + ".mount-");
   return out;
 }
 
 }  // namespace
+
+std::string prefix_by_config_link(const std::string& socket) {
+  std::error_code error;
+  const auto config = std::filesystem::read_symlink(whole_socket_path(socket) + kConfigLinkSuffix, error);
+  return error ? "" : config.string() + ".mount-";
+}
+
+std::vector<std::string> people_files(const std::string& socket) {
+  auto out = kept_ids_prefixes(socket);
+  for (auto& prefix : out) prefix += kKeptPeopleName;
+  return out;
+}
+
+Result<std::optional<People>> kept_people(const std::string& socket) {
+  for (const auto& file : people_files(socket)) {
+    auto text = read_kept(file, socket);
+    if (!text) return pass(std::move(text));
+    if (!*text) continue;
+    auto people = People::parse(**text);
+    if (people) return std::move(*people);
+    return fail(Errc::kRefused,
+                fmt::format("{}: {}; correct it, or run `kinfs people --by-name`", file, people.error().text));
+  }
+  return std::nullopt;
+}
+
+Result<void> keep_people(const std::string& file, const std::string& socket, const People& people) {
+  return write_whole_file(file, whole_socket_path(socket) + "\n" + people.text(), 0644);
+}
 
 std::vector<std::string> id_options_in(const std::vector<std::string>& lists) {
   std::vector<std::string> out;
@@ -90,7 +126,10 @@ Result<IdMap> ids_of_mount(const std::string& socket, const std::string& volume,
   for (const auto& option : id_options_in(lists)) {
     if (auto taken = ids.take_option(option); !taken) return pass(std::move(taken));
   }
-  return add_kept_ids(socket, volume, ids).map([&ids] { return ids; });
+  const auto people = add_kept_ids(socket, volume, ids).and_then([&] { return kept_people(socket); });
+  if (!people) return tl::unexpected(people.error());
+  if (const auto& by_name = *people) ids.go_by_names(*by_name, Accounts::of_this_machine());
+  return ids;
 }
 
 Result<void> keep_ids(const std::string& file, const std::string& socket, const std::vector<std::string>& lists) {

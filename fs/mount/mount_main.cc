@@ -181,6 +181,7 @@ struct MountEnv : SystemEnv {
 };
 
 struct Mount {
+  std::optional<LiveIds> ids;
   std::mutex strand;
   std::unique_ptr<cluster::SocketClient> client;
   std::optional<RoutingClient> routes;
@@ -244,6 +245,8 @@ void run_timer(Mount& mount, const sigset_t& signals) {
       given_up = mount.filesystem->take_given_up();
     }
     for (const auto& words : given_up) spdlog::error("lost, because the cluster refuses it for good: {}", words);
+    if (const auto read = mount.ids->refresh(); !read) spdlog::error("{}", read.error().text);
+    if (mount.ids->take_change()) mount.server->forget_owners();
     mount.server->invalidate(stale);
     mount.server->end_dying();
     mount.server->limit_inodes();
@@ -321,11 +324,15 @@ Result<std::unique_ptr<FuseServer>> connect_kernel(const Options& options, Mount
   fuse.device = shift.device;
   fuse.kernel_options = options.kernel;
   fuse.allow_other = options.allows_others || ::geteuid() == 0;
-  fuse.ids = options.ids;
+  fuse.ids = &*mount.ids;
   fuse.past = &*mount.past;
   fuse.debug = options.debug;
-  fuse.gate = ReplayGate{*mount.replayer, mount.stage.emplace(*mount.filesystem), mount.strand, options.ids};
-  fuse.control = &mount.control.emplace(*mount.filesystem, &*mount.past, std::bind_front(ask_own_daemon, &mount));
+  fuse.gate = ReplayGate{*mount.replayer, mount.stage.emplace(*mount.filesystem), mount.strand, *mount.ids};
+  const auto owner_words = [&live = *mount.ids](std::uint32_t stored, bool is_group) {
+    return std::to_string((is_group ? live.now().groups() : live.now().users()).shown(stored));
+  };
+  fuse.control = &mount.control.emplace(*mount.filesystem, &*mount.past, std::bind_front(ask_own_daemon, &mount),
+                                        options.volume, owner_words);
   mount.directories = std::make_unique<DirectoryLog>(shift.directories);
   std::map<std::uint64_t, Bytes> locks;
   const bool continues = shift.connection >= 0;
@@ -380,7 +387,7 @@ std::optional<Refusal> begin(const Options& options, Mount& mount, const Shift& 
   mount.routes.emplace(*mount.client, [inner = mount.client.get()] { return inner->is_elsewhere(); });
   mount.env.client = mount.client.get();
   mount.filesystem = std::make_unique<Filesystem>(*mount.routes, mount.env, kVolumeHome);
-  const auto uid = options.ids.users().stored(::geteuid()), gid = options.ids.groups().stored(::getegid());
+  const auto uid = mount.ids->now().users().stored(::geteuid()), gid = mount.ids->now().groups().stored(::getegid());
   mount.filesystem->own_top(uid, gid);
   const auto ask_past = [daemon = mount.client.get()](Bytes question) {
     return daemon->admin(kPastCommand, {std::move(question)});
@@ -449,6 +456,8 @@ int serve(const Options& options, Launch launch, const Shift& shift, const Repla
     spdlog::error("{}; the directory is unmounted", shift.died);
     return kDone;
   }
+  if (const auto read = mount.ids.emplace(options.socket, options.ids).refresh(); !read && !refusal)
+    refusal = Refusal{kRefused, read.error().text};
   if (!refusal) refusal = begin(options, mount, shift);
   if (refusal) {
     if (continues) spdlog::error("{}; the mount cannot be continued: {}", shift.died, refusal->text);

@@ -32,7 +32,7 @@ void with_past_node(fuse_req_t req, fuse_ino_t number, Reply reply) {
 }
 
 void reply_past_entry(Server& server, fuse_req_t req, const Found& found) {
-  const auto entry = kernel_entry(found, server.options.ids);
+  const auto entry = kernel_entry(found, server.options.ids->now());
   const bool is_taken = fuse_reply_entry(req, &entry) == 0;
   if (is_past(entry.ino) && !is_taken) server.options.past->forget(entry.ino, 1);
   if (is_past(entry.ino) || entry.ino == 0) return;

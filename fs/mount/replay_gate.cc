@@ -103,7 +103,7 @@ bool ReplayGate::operator()(std::span<char> request, int device) const {
     std::memset(body, 0, sizeof(fuse_getattr_in));
   }
   const std::lock_guard lock(strand);
-  const auto answer = answer_replayer(in, body, stage, ids);
+  const auto answer = answer_replayer(in, body, stage, ids.now());
   if (!answer) return false;
   const auto size = static_cast<std::uint32_t>(sizeof(fuse_out_header) + answer->body.size());
   const auto reply = raw_bytes(fuse_out_header{size, -answer->error, in.unique}) + answer->body;

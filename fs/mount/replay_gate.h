@@ -7,7 +7,7 @@
 #include <mutex>
 #include <span>
 
-#include "fs/mount/id_map.h"
+#include "fs/mount/live_ids.h"
 #include "fs/watch/stage.h"
 
 namespace kinfs::fs {
@@ -16,7 +16,7 @@ struct ReplayGate {
   const Replayer& replayer;
   Stage& stage;
   std::mutex& strand;
-  const IdMap& ids;
+  LiveIds& ids;
 
   /// Returns true if it has answered `request` on `device`. Otherwise libfuse is to serve the request, which may have
   /// been rewritten. Call it without the strand.

@@ -58,6 +58,12 @@ std::string mount_link_prefix(const std::string& socket) {
   return absolute_path(socket) + ".mount-";
 }
 
+/// These files must outlast a boot, which may empty the folder of the socket.
+std::string kept_ids_prefix(const std::string& socket) {
+  const auto usual = mount_link_prefix(socket), linked = fs::prefix_by_config_link(socket);
+  return usual.starts_with(absolute_path(socket)) && !linked.empty() ? linked : usual;
+}
+
 /// Returns a line that differs after each start of the daemon, which makes its socket anew.
 std::string daemon_start_line(const std::string& socket) {
   std::error_code error;
@@ -151,20 +157,30 @@ void forget_user_mounts(const std::string& socket, const std::string& directory)
 
 Result<void> keep_id_maps(const std::string& socket, const std::string& volume,
                           const std::vector<std::string>& options) {
-  auto kept = kinfs::fs::keep_ids(mount_link_prefix(socket) + volume + kinfs::fs::kKeptIdsSuffix, socket, options);
+  auto kept = kinfs::fs::keep_ids(kept_ids_prefix(socket) + volume + kinfs::fs::kKeptIdsSuffix, socket, options);
   if (!kept) kept.error().text += "; give each mount its map of user numbers with -o";
-  const auto beside_socket = absolute_path(socket) + ".mount-" + volume + kinfs::fs::kKeptIdsSuffix;
-  if (kept && path_exists(beside_socket)) {
-    return fail(Errc::kRefused,
-                fmt::format("note: a boot may remove {}; give later mounts its map with -o", printable(beside_socket)));
-  }
   return kept;
 }
 
+Result<void> keep_people(const std::string& socket, const std::optional<fs::People>& people) {
+  const auto file = kept_ids_prefix(socket) + fs::kKeptPeopleName;
+  if (people) return fs::keep_people(file, socket, *people);
+  if (::unlink(file.c_str()) == 0) return sync_folder_of(file);
+  return errno == ENOENT ? Result<void>() : file_error("cannot remove", file, errno);
+}
+
 void forget_id_maps(const std::string& socket) {
-  for (const auto& file : paths_beginning(mount_link_prefix(socket))) {
-    if (file.ends_with(kinfs::fs::kKeptIdsSuffix)) ::unlink(file.c_str());
+  for (const auto& prefix : {mount_link_prefix(socket), kept_ids_prefix(socket)}) {
+    for (const auto& file : paths_beginning(prefix)) {
+      if (file.ends_with(kinfs::fs::kKeptIdsSuffix)) ::unlink(file.c_str());
+    }
   }
+}
+
+std::vector<std::string> options_of_home(const std::string& socket) {
+  const auto mounted = mounted_through(socket);
+  const auto process = mounted.empty() ? std::nullopt : mount_process_of(mounted.front());
+  return process ? fs::id_options_in(process->arguments) : std::vector<std::string>();
 }
 
 }  // namespace kinfs::daemon

@@ -10,6 +10,7 @@
 #include <vector>
 
 #include "fs/mount/mount_point.h"
+#include "fs/mount/people.h"
 #include "storage/base/result.h"
 
 namespace kinfs::daemon {
@@ -44,11 +45,14 @@ bool forget_user_mount(const std::string& socket, const std::string& directory);
 /// Removes all links, or all that lead to `directory`.
 void forget_user_mounts(const std::string& socket, const std::string& directory = "");
 
-/// Keeps the maps among these options for all later mounts (fs/mount/kept_ids.h). Fails with advice if
-/// they may not last.
+/// Keeps the maps among these options for all later mounts (fs/mount/kept_ids.h). Fails with advice.
 Result<void> keep_id_maps(const std::string& socket, const std::string& volume,
                           const std::vector<std::string>& options);
 void forget_id_maps(const std::string& socket);
+/// Lets all mounts of the host go by names, also those that run; with nullopt, by numbers. Fails with kIo.
+Result<void> keep_people(const std::string& socket, const std::optional<fs::People>& people);
+/// Returns the options for user numbers with which a mount of this host runs; none if nothing is mounted.
+std::vector<std::string> options_of_home(const std::string& socket);
 
 using kinfs::fs::early_folders;
 using kinfs::fs::has_early_files;

@@ -7,8 +7,12 @@
 #include <cerrno>
 
 #include "cluster/core/layout/layout.h"
+#include "daemon/base/config.h"
+#include "daemon/cli/common/instances.h"
 #include "daemon/cli/export/tree_export.h"
+#include "daemon/cli/people/register.h"
 #include "daemon/cli/tree/file_copy.h"
+#include "fs/mount/kept_ids.h"
 #include "storage/disk/raw_files.h"
 
 namespace kinfs::daemon {
@@ -56,6 +60,23 @@ Result<OpenPath> open_destination(const ExportOptions& options) {
   return folder;
 }
 
+/// A data directory from another machine, or one that was set aside, has only its host's row to go by.
+Result<fs::IdMap> ids_of_store(const OfflineStore& store, const std::string& data_dir) {
+  for (const auto& one : instances()) {
+    const auto config = load_config(one.config_file);
+    if (config && absolute_path(config->data_dir) == absolute_path(data_dir))
+      return fs::ids_of_mount(config->socket, fs::kHomeName, {});
+  }
+  const auto host = host_people_in(
+      store.get({kVolumeHome, kPeoplePartition, id_in_hex(store.meta().value_or(NodeMeta()).node)}).first);
+  fs::IdMap out;
+  if (!host || !host->goes_by_names) return out;
+  return fs::People::parse(host->people).map([&out](const fs::People& people) {
+    out.go_by_names(people, fs::Accounts::of_this_machine());
+    return out;
+  });
+}
+
 int report_export(const TreeExport::Outcome& outcome, const std::string& destination) {
   fmt::print("exported {} to {}\n", outcome.whole.words(), printable(destination));
   if (outcome.siblings != 0) fmt::print("siblings among them, named like report.+HOST-TAG.txt: {}\n", outcome.siblings);
@@ -76,6 +97,9 @@ int export_files(const ExportOptions& options) {
   auto shared = OfflineStore::open(options.data_dir);
   if (!shared) return give_up(shared.error());
   ExportSources sources{std::move(*shared)};
+  auto ids = ids_of_store(*sources.shared, options.data_dir);
+  if (!ids) return give_up(ids.error());
+  sources.ids = std::move(*ids);
   for (const auto& path : options.also) {
     auto other = OfflineStore::open(path);
     if (!other) return give_up(other.error());

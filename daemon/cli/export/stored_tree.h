@@ -5,6 +5,7 @@
 #include <vector>
 
 #include "daemon/base/remains.h"
+#include "fs/mount/id_map.h"
 
 namespace kinfs::daemon {
 
@@ -12,6 +13,7 @@ struct ExportSources {
   std::unique_ptr<OfflineStore> shared;
   std::unique_ptr<OfflineStore> local;                // of local folders; may be null
   std::vector<std::unique_ptr<OfflineStore>> others;  // of other hosts, for the blocks that `shared` lacks
+  fs::IdMap ids = {};                                 // as in a mount of that host on this machine
   /// Returns the store with the names of a directory, or the blocks of a file.
   const OfflineStore& store_of(const fs::DirectoryId& id) const { return local && fs::is_local(id) ? *local : *shared; }
 };

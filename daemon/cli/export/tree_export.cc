@@ -213,8 +213,8 @@ Result<void> TreeExport::finish_folder(const fs::DirectoryId& id, const OpenPath
   const bool has_owner = !fs::is_top(id) || own.owner_set != Hlc{};
   give_attributes({.type = fs::FileType::kDirectory,
                    .mode = own.mode,
-                   .uid = has_owner ? own.uid : ::geteuid(),
-                   .gid = has_owner ? own.gid : ::getegid(),
+                   .uid = has_owner ? own.uid : sources_.ids.users().stored(::geteuid()),
+                   .gid = has_owner ? own.gid : sources_.ids.groups().stored(::getegid()),
                    .mtime_ns = own.mtime_set >= last.last_hlc ? own.mtime_ns : last.last_time_ns,
                    .atime_ns = own.atime_ns,
                    .acl = own.acl,
@@ -322,7 +322,9 @@ void TreeExport::give_attributes(const fs::Entry& entry, const OpenPath& to, con
   check(::utimensat(to.fd(), name.c_str(), times.data(), AT_SYMLINK_NOFOLLOW), "set the time of");
   // The owner comes before the rest, because chown(2) clears capabilities and set-ID bits.
   auto mode = entry.mode;
-  if (::fchownat(to.fd(), name.c_str(), entry.uid, entry.gid, AT_SYMLINK_NOFOLLOW) != 0) {
+  const auto& ids = sources_.ids;
+  if (::fchownat(to.fd(), name.c_str(), ids.users().shown(entry.uid), ids.groups().shown(entry.gid),
+                 AT_SYMLINK_NOFOLLOW) != 0) {
     ++outcome_.other_owners;
     mode &= ~(S_ISUID | S_ISGID) & (~S_IRWXG | (mode & S_IRWXO) << 3);  // another group gets no more than all users
   }
@@ -332,9 +334,9 @@ void TreeExport::give_attributes(const fs::Entry& entry, const OpenPath& to, con
     check(::lsetxattr(path.c_str(), key.c_str(), value.data(), value.size(), 0), verb);
   };
   for (const auto& [key, xattr] : entry.xattrs) {
-    if (xattr.value) set(key, *xattr.value);
+    if (xattr.value) set(key, fs::is_acl(key) ? ids.shown_acl(*xattr.value) : *xattr.value);
   }
-  if (!entry.acl.empty()) set(fs::kAccessAcl, fs::acl_of({mode, entry.acl}));
+  if (!entry.acl.empty()) set(fs::kAccessAcl, ids.shown_acl(fs::acl_of({mode, entry.acl})));
   if (entry.type != fs::FileType::kSymlink) check(::fchmodat(to.fd(), name.c_str(), mode, 0), "set the mode of");
 }
 

@@ -207,7 +207,7 @@ int ImportCommand::agree_on_plan(Target& target) {
   const auto to = OpenPath::folder(*place);
   if (!to) {
     return give_up({to.error().code, with_cluster_paths(to.error().text, *place, directory_) +
-                                         "; if you have another user number there, add `-o uidmap=THERE:HERE`"});
+                                         "; if you have another login there, see `kinfs people`"});
   }
   plan_ = agreed_plan(*to, *ids);
   return plan_ ? kExitDone : kExitAttention;

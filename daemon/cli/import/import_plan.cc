@@ -69,9 +69,9 @@ Result<void> check_may_add_to(const OpenPath& folder) {
   const auto owner = folder.status().value_or(FileStatus{}).st_uid;
   if (::geteuid() == 0 || owner == ::geteuid() || ::faccessat(folder.fd(), ".", W_OK, 0) == 0) return {};
   return stays(folder.path(),
-               fmt::format("belongs to user {0}, and you may not write in it; change that on another host, or "
-                           "add `-o uidmap={0}:{1}` if you are that user there",
-                           owner, ::geteuid()));
+               fmt::format("belongs to user {}, and you may not write in it; change that on another host, or "
+                           "add `--same-person THERE:HERE` with your two logins if you are that user there",
+                           owner));
 }
 
 class ImportPlanner {

@@ -30,10 +30,8 @@ tl::unexpected<Error> volume_name_taken(const std::string& name, const char* hol
 /// Returns the attributes of a new top directory: it belongs to the caller, by the numbers that this host's mount
 /// stores.
 kinfs::fs::DirectoryAttributes top_of_caller(const std::string& socket) {
-  const auto mounted = mounted_through(socket);
-  const auto process = mounted.empty() ? std::nullopt : mount_process_of(mounted.front());
-  const auto arguments = process ? process->arguments : std::vector<std::string>();
-  const auto ids = kinfs::fs::ids_of_mount(socket, kinfs::fs::kHomeName, arguments).value_or(kinfs::fs::IdMap());
+  const auto ids =
+      kinfs::fs::ids_of_mount(socket, kinfs::fs::kHomeName, options_of_home(socket)).value_or(kinfs::fs::IdMap());
   // Other hosts may have this volume, unknown here. With the lowest clock, each chown(2) of theirs wins.
   return {.uid = ids.users().stored(::geteuid()), .gid = ids.groups().stored(::getegid()), .owner_set = Hlc{1}};
 }

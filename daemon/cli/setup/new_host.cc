@@ -99,6 +99,13 @@ Result<NewHost> NewHost::look(const SetUpOptions& options) {
   for (auto* path : {&host.options_.mount, &host.options_.data_dir}) {
     if (!path->empty()) *path = absolute_path(*path);
   }
+  auto& people = host.options_.people;
+  if (auto good = check_same_persons(people); !good) return pass(std::move(good));
+  const auto is_pair = [](const std::string& option) { return option.find("map=") != std::string::npos; };
+  people.goes_by_names = !people.keeps_numbers && std::ranges::none_of(options.id_options, is_pair);
+  if (!people.goes_by_names && !people.same_persons.empty())
+    return fail(Errc::kInvalid, "--same-person goes by names, and a uidmap or gidmap by numbers; choose one of them");
+  host.options_.id_options = with_private_groups(options.id_options);
   host.config_ = default_config();
   auto text = read_whole_file(host.file_, kMaxConfigBytes);
   if (!text && text.error().code != Errc::kNotFound) return pass(std::move(text));
@@ -379,6 +386,10 @@ Result<void> NewHost::start(const std::function<Result<void>()>& meet) const {
 }
 
 int NewHost::finish() {
+  const bool is_new = path_exists(launcher_.unfinished_mark());
+  const auto socket = absolute_path(config_.socket);
+  if (auto met = is_new ? set_up_people(socket, options_.people, config_.members.empty()) : Result<void>(); !met)
+    return give_up(met.error());
   if (const auto code = agree_on_import(); code != kExitDone) return code;
   if (const auto code = mount(); code != kExitDone) {
     if (is_importing()) complain("the files that are not imported yet are in " + printable(originals()));
@@ -393,8 +404,12 @@ int NewHost::finish() {
     return kExitAttention;
   }
   const auto code = is_importing() ? options_.importer->run() : kExitDone;
-  if (code == kExitDone) ::unlink(launcher_.unfinished_mark().c_str());
-  return code;
+  if (code != kExitDone) return code;
+  if (auto done = is_new && options_.last_step ? options_.last_step() : Result<void>(); !done)
+    return give_up(done.error());
+  if (is_new && !options_.mount.empty()) tell_of_missing_accounts(socket, options_.mount);
+  ::unlink(launcher_.unfinished_mark().c_str());
+  return kExitDone;
 }
 
 int NewHost::mount() const {

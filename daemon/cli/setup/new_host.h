@@ -11,6 +11,7 @@
 #include "daemon/base/config.h"
 #include "daemon/cli/common/importer.h"
 #include "daemon/cli/common/mounts.h"
+#include "daemon/cli/people/people.h"
 #include "daemon/cli/setup/host_checks.h"
 #include "daemon/cli/setup/host_config.h"
 #include "daemon/cli/setup/launcher.h"
@@ -29,6 +30,9 @@ struct SetUpOptions {
   std::string data_dir = {};                 // empty: the configuration's, else the usual one
   Importer* importer = nullptr;              // if it is set, `mount` may have files
   bool evicts = false;                       // all volumes, on a host that joins and roams
+  PeopleOptions people = {};
+  /// Comes after the mount and the import of a new host. If it fails, the same command repeats it.
+  std::function<Result<void>()> last_step = {};
 };
 
 /// Returns the IP address from which this machine reaches `towards` (tcp://HOST:PORT; empty: any host), else the first

@@ -133,6 +133,7 @@ Result<void> take_setup_off(const Launcher& launcher, const Config& config, bool
   if (auto opened = fs::open_mount_points(absolute_path(config.socket)); !opened) complain(opened.error().text);
   forget_user_mounts(config.socket);
   forget_id_maps(config.socket);
+  if (auto done = keep_people(config.socket, std::nullopt); !done) return done;
   if (auto done = launcher.forget(); !done) return done;
   const auto data = absolute_path(config.data_dir);
   const auto suffix = unused_suffix(data, config.key_file, launcher.file());

@@ -1,0 +1,35 @@
+// Says who is who on the hosts of a share, and chooses whether this host goes by names or by numbers: the part of
+// `kinfs init`, `invite` and `join` for that, and `kinfs people`.
+#pragma once
+
+#include <string>
+#include <vector>
+
+#include "daemon/cli/common/session.h"
+
+namespace kinfs::daemon {
+
+struct PeopleOptions {
+  std::vector<std::string> same_persons = {};  // each as THERE:HERE, two logins of one person
+  bool keeps_numbers = false;                  // on a first host, for later hosts too
+  bool goes_by_names = false;                  // a new host with neither goes by its pairs of numbers
+};
+
+/// Checks the logins of this host in the options, and needs no daemon. Fails with kInvalid.
+Result<void> check_same_persons(const PeopleOptions& options);
+/// Adds a gidmap for each uidmap if there is none, so that the private group of each user follows that user.
+std::vector<std::string> with_private_groups(std::vector<std::string> id_options);
+
+/// Call it on a new host before its first mount; it may be repeated. Binds the accounts of a host that `is_first`.
+/// On another one, prints who is who, and asks on a terminal where that is unclear. Fails with kInvalid for a name that
+/// no other host has, and with kUnavailable if the bound accounts cannot be read.
+Result<void> set_up_people(const std::string& socket, const PeopleOptions& options, bool is_first);
+/// Call it before an invitation. A host that goes by numbers binds its accounts, so that the guest can go by names.
+Result<void> bind_for_guest(Session& session, const std::string& socket);
+/// Says what people here lack to use the mounted folder, such as its group.
+void tell_of_missing_accounts(const std::string& socket, const std::string& directory);
+
+/// kinfs people. Returns the exit code.
+int people(const std::string& socket_option, const PeopleOptions& options);
+
+}  // namespace kinfs::daemon
