@@ -12,7 +12,7 @@ file(WRITE "${unit}" "${text}")
 # The unit of the further instances has the places of storage/base/instance.h.
 string(REPLACE "kinfsd.service" "kinfsd@.service" template "${unit}")
 message(STATUS "Installing: ${template}")
-string(REPLACE "the shared directory\n" "the instance %i\n" text "${text}")
+string(REPLACE "the shared directory\n" "the share %i\n" text "${text}")
 string(REPLACE "/kinfsd\n" "/kinfsd --config /etc/kinfs/kinfs.toml\n" text "${text}")
 string(REPLACE "/etc/kinfs/" "/etc/kinfs/instances/%i/" text "${text}")
 string(REGEX REPLACE "(Runtime|State)Directory=kinfs\n" "\\1Directory=kinfs-%i\n" text "${text}")

@@ -5,6 +5,7 @@
 #include "cluster/wire/key_pair.h"
 #include "cluster/wire/wire.pb.h"
 #include "storage/base/base64.h"
+#include "storage/base/instance.h"
 
 namespace kinfs::cluster {
 namespace {
@@ -52,6 +53,7 @@ std::string encode_invitation(const Invitation& invitation) {
   out.set_secret_key(invitation.secret_key);
   out.set_own_address(invitation.own_address);
   out.set_dials(invitation.dials);
+  out.set_share(invitation.share);
   const auto bytes = out.SerializeAsString();
   return std::string(kPrefix) + to_word(bytes + check_sum(bytes));
 }
@@ -75,6 +77,7 @@ Result<Invitation> decode_invitation(const std::string& word) {
                  in.address(),    in.public_key(), in.secret_key()};
   if (good_text(in.own_address())) out.own_address = in.own_address();
   if (good_text(in.dials())) out.dials = in.dials();
+  if (is_instance_name(in.share())) out.share = in.share();
   if (!good_text(out.cluster_id) || !good_text(out.host) || !good_text(out.address) || out.copies < 1 ||
       out.copies > 15 || out.public_key.size() != kKeyBytes || out.secret_key.size() != kKeyBytes) {
     return fail(Errc::kInvalid, "this invitation cannot be read; get a new one with `kinfs invite`");

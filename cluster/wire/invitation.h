@@ -26,6 +26,8 @@ struct Invitation {
   std::string own_address = {};
   // If not empty, the host that invites dials the guest at this address, because it cannot be reached itself.
   std::string dials = {};
+  // The name that the cluster has on the machine that invites; empty for its default share.
+  std::string share = {};
   bool operator==(const Invitation&) const = default;
 };
 

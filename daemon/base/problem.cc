@@ -49,6 +49,7 @@ std::string_view name_of(Problem::Kind kind) {
     case kFilesOutside: return "files_outside";
     case kGonePin: return "gone_pin";
     case kTrackedLocalFile: return "tracked_local_file";
+    case kOtherShare: return "other_share";
     case kOther: break;
   }
   // clang-format on

@@ -58,7 +58,8 @@ struct Problem {
     kFilesOutside,
     kGonePin,
     kTrackedLocalFile,
-    kOther,  // stands for an unknown name; it stays last
+    kOtherShare,  // the subject is its name
+    kOther,       // stands for an unknown name; it stays last
   };
 
   Kind kind = Kind::kOther;

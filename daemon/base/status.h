@@ -223,6 +223,9 @@ struct Status {
     State state = State::kUnknown;
     std::vector<std::string> mounts;
     bool is_shown = false;
+    std::optional<std::string> headline;  // of its status
+    std::vector<std::string> notices;
+    bool is_good = false;  // that says that all work is safe
   };
 
   /// Decides the exit code. It has no field, so it cannot disagree with the problems.
@@ -276,6 +279,7 @@ struct Status {
   std::optional<std::vector<std::string>> gone_pins, notices;
   std::optional<std::vector<Mount>> mounts;
   std::optional<std::vector<Instance>> instances;
+  bool covers_instances = false;  // the verdict and the problems are of them all
 };
 
 /// Ends the way out of a roaming host that reaches no near one.

@@ -374,6 +374,7 @@ void list_fields(JsonFields& f, Status::Instance& v) {
   f.named("state", v.state, Status::Instance::State::kUnknown);
   f("mounts", v.mounts);
   f("is_shown", v.is_shown);
+  f("headline", v.headline);
 }
 
 void list_fields(JsonFields& f, Status& v) {

@@ -1,5 +1,5 @@
-// kinfs: the command line. This file defines the commands and their options, and calls one function for each
-// command.
+// kinfs: the command line. This file and host_commands.h define the commands and their options, and call one function
+// for each command.
 #include <fmt/format.h>
 #include <signal.h>
 
@@ -9,269 +9,21 @@
 #include <string>
 
 #include "daemon/base/usage.h"
-#include "daemon/cli/backup/backup.h"
-#include "daemon/cli/clone/new_key.h"
+#include "daemon/cli/backup/all_shares.h"
 #include "daemon/cli/common/instances.h"
 #include "daemon/cli/common/session.h"
-#include "daemon/cli/conflicts/conflicts.h"
-#include "daemon/cli/conflicts/diff.h"
-#include "daemon/cli/conflicts/merge.h"
-#include "daemon/cli/conflicts/resolve.h"
-#include "daemon/cli/desktop/notify.h"
-#include "daemon/cli/export/eject.h"
-#include "daemon/cli/export/export.h"
 #include "daemon/cli/help/definitions.h"
-#include "daemon/cli/history/history.h"
-#include "daemon/cli/history/restore.h"
-#include "daemon/cli/history/snapshot.h"
-#include "daemon/cli/import/import.h"
-#include "daemon/cli/import/import_command.h"
-#include "daemon/cli/kv/keys.h"
-#include "daemon/cli/kv/kv.h"
-#include "daemon/cli/kv/tokens.h"
-#include "daemon/cli/kv/typed.h"
-#include "daemon/cli/kv/volumes.h"
-#include "daemon/cli/lab/lab.h"
-#include "daemon/cli/local/local.h"
-#include "daemon/cli/local/local_surprises.h"
-#include "daemon/cli/local/per_host.h"
-#include "daemon/cli/pins/not_here.h"
-#include "daemon/cli/pins/pin.h"
-#include "daemon/cli/setup/accept.h"
-#include "daemon/cli/setup/invitations.h"
-#include "daemon/cli/setup/leave.h"
-#include "daemon/cli/setup/mount_end.h"
-#include "daemon/cli/setup/mounting.h"
-#include "daemon/cli/setup/nodes.h"
+#include "daemon/cli/host_commands.h"
 #include "daemon/cli/setup/pasted_code.h"
-#include "daemon/cli/setup/replace_disk.h"
-#include "daemon/cli/setup/reset.h"
-#include "daemon/cli/setup/setup.h"
-#include "daemon/cli/setup/umount.h"
-#include "daemon/cli/setup/upgrade.h"
-#include "daemon/cli/state/copies.h"
-#include "daemon/cli/state/scrub.h"
-#include "daemon/cli/state/status.h"
-#include "daemon/cli/state/sync.h"
-#include "daemon/cli/state/traffic.h"
-#include "daemon/cli/watch/watch.h"
-#include "daemon/web/web.h"
-#include "fs/mount/id_map.h"
+#include "daemon/cli/words.h"
 #include "storage/base/standard_streams.h"
 
 namespace kinfs::daemon {
 namespace {
 
-/// The values of all options. Each command reads its own.
-struct Words {
-  std::string socket;
-  std::string instance;
-  KvOptions kv;
-  StatusOptions status;
-  SyncOptions sync;
-  PinOptions pin;
-  LocalOptions local;
-  PerHostOptions per_host;
-  RingOptions ring;
-  WalkOptions walk;
-  CopiesOptions copies;
-  DiffOptions diff;
-  HistoryOptions history;
-  RestoreOptions restore;
-  MergeOptions merge;
-  ResolveOptions resolve;
-  MountOptions mount;
-  UmountOptions umount;
-  EjectOptions eject{.check_mount = check_mount_can_end, .end_mount = end_mount};
-  AcceptOptions accept;
-  ImportOptions importing;
-  ImportCommand importer{importing};
-  InitOptions init;
-  InviteOptions invite;
-  JoinOptions join;
-  LeaveOptions leave;
-  UpgradeOptions upgrade;
-  ResetOptions reset;
-  ReplaceDiskOptions disk;
-  NewKeyOptions key;
-  ExportOptions exported;
-  InvitationsOptions invitations;
-  NodesOptions nodes_of;
-  ScrubOptions scrub;
-  VolumeOptions volume;
-  TrafficOptions traffic;
-  TypedOptions typed;
-  TokenOptions token;
-  SnapshotOptions snapshot;
-  WatchOptions watch;
-  WebOptions web;
-  BackupOptions backup;
-  NotifyOptions notify;
-  std::string lab;
-  std::string lab_host;
-  std::vector<std::string> lab_hosts;
-  int nodes = 3;
-  int metrics_port = 0;
-  int http_port = 0;
-  bool json = false;
-  bool daemon_only = false;
-  bool roaming = false;
-};
-
-using Run = std::function<int()>;
-
-constexpr int kMaxReplicas = 15;  // as quorum.n of the configuration
-
-/// Checks the options at once, so that a wrong one does not use an invitation up.
-void take_id_options(const std::string& prefix, const std::vector<std::string>& values, SetUpOptions& to) {
-  for (const auto& value : values) to.id_options.push_back(prefix + value);
-  fs::IdMap ids;
-  for (const auto& option : to.id_options) {
-    if (const auto taken = ids.take_option(option); !taken) throw CLI::ValidationError(printable(taken.error().text));
-  }
-}
-
-std::string is_word(const std::string& word) { return word.empty() ? "it is empty" : ""; }
-
-void add_id_options(CLI::App* command, SetUpOptions& to) {
-  const auto add = [&](const char* flag, const char* prefix, const char* words) {
-    const auto take = [prefix, &to](const std::vector<std::string>& values) { take_id_options(prefix, values, to); };
-    command->add_option_function<std::vector<std::string>>(flag, take, words)
-        ->allow_extra_args(false)
-        ->delimiter(',')
-        ->needs("--mount");
-  };
-  add("--uidmap", "uidmap=", "STORED:HERE: swap these user numbers in the mount; may be repeated");
-  add("--gidmap", "gidmap=", "STORED:HERE: the same for groups");
-  add("--uid", "uid=", "show all files as those of this user number");
-  add("--gid", "gid=", "show all files as those of this group number");
-  add("-o", "", "the same four as mount options: uidmap=STORED:HERE,…");
-}
-
-CLI::Option* add_import(CLI::App* command, Words& w, std::function<void()> chosen) {
-  auto* flag =
-      command->add_flag_callback("--import", std::move(chosen), "take in the files that the mount's folder has");
-  command->add_flag("-y,--yes", w.importing.yes, "do not ask: keep all ignored folders local, and share ignored files")
-      ->needs(flag);
-  command->add_flag("--share-ignored", w.importing.shares_ignored, "share all that .gitignore and .stignore name")
-      ->needs(flag);
-  command->add_flag("--local-caches", w.importing.keeps_caches, "keep ignored caches local, and share all the rest")
-      ->needs(flag)
-      ->excludes("--share-ignored");
-  command->add_flag("--move", w.importing.moves, "remove each original once its copy is safe; for a full disk")
-      ->needs(flag);
-  command->add_flag("--dry-run", w.importing.is_dry_run, "only check whether the import can work")->needs(flag);
-  command
-      ->add_flag("--cluster-owners", w.importing.takes_cluster_owners,
-                 "let equal files get other owners, the cluster's")
-      ->needs(flag);
-  return flag;
-}
-
-void add_set_up(CLI::App& app, Words& w, Run& run) {
-  const auto host = [&w](CLI::App* c, SetUpOptions& o) {
-    c->add_option("--name", o.name, "this host's name in the cluster (default: the host name)");
-    c->add_option("--address", o.address, "HOST or HOST:PORT at which the others reach this host (default: detected)");
-    c->add_option("--mount", o.mount, "create this folder, and mount the shared directory there");
-    add_id_options(c, o);
-    c->add_option("--config", o.config, fmt::format("the configuration to write (default: {})", kDefaultConfigFile));
-    c->add_flag("--user", o.user, "set up a host without root, which starts when you log in")->excludes("--config");
-    c->add_option("--instance", w.instance, "be in this cluster beside others, and call it NAME on this machine")
-        ->check(is_word)
-        ->excludes("--config");
-    c->add_option("--data-dir", o.data_dir, "store the data in this new or empty folder")->check(is_word);
-  };
-  auto* i = app.add_subcommand("init", "create a cluster with this host as its first member");
-  host(i, w.init.host);
-  add_import(i, w, [&w] { w.init.host.importer = &w.importer, w.importing.is_first = true; })->needs("--mount");
-  i->add_option("--copies", w.init.copies, "how many hosts keep each file (default: 3)")
-      ->transform(whole_number(1, kMaxReplicas));
-  i->callback([&] { run = [&] { return init(w.init); }; });
-  auto* v = app.add_subcommand("invite", "print an invitation code, with which one host can join");
-  v->add_option("--valid", w.invite.valid, "how long the code is valid, as 30min, 1h30m, 2d or 1w (default: 1h)");
-  auto* list = v->add_flag("--list", w.invitations.list, "list the open invitations of this host")->excludes("--valid");
-  v->add_flag("--json", w.invitations.json, "print the list as JSON")->needs(list);
-  v->add_option("--withdraw", w.invitations.withdraw, "withdraw the invitation with this id or code, or all")
-      ->excludes("--valid", "--list");
-  v->add_option("--dial", w.invite.dial, "if this host is behind NAT: dial the new host, at HOST or HOST:PORT")
-      ->check(is_word)
-      ->excludes("--list", "--withdraw");
-  v->callback([&] {
-    run = [&] { return w.invitations.is_asked() ? invitations(w.socket, w.invitations) : invite(w.invite); };
-  });
-  auto* j = app.add_subcommand("join", "add this host to a cluster, with a code from `kinfs invite`");
-  j->add_option("CODE", w.join.word, "the invitation code; without it, or with -, read from standard input");
-  j->add_flag("--roaming", w.join.roaming, "for a laptop: work on its own copy at full speed, near the others or not");
-  j->add_flag("--evict", w.join.host.evicts, "fetch large files only when they are used or pinned")->needs("--roaming");
-  host(j, w.join.host);
-  add_import(j, w, [&w] { w.join.host.importer = &w.importer; })->needs("--mount");
-  j->callback([&] {
-    w.importing.becomes_near = !w.join.roaming;
-    run = [&] { return join(w.join); };
-  });
-  auto* l = app.add_subcommand("leave", "remove this host, or a lost or stolen one, from the cluster");
-  auto* lost = l->add_option("--lost", w.leave.lost, "remove the host with this name or id, which will not come back");
-  l->add_flag("--force", w.leave.force, "even if the host answers, or if this host reaches half of the hosts or fewer");
-  // An empty name, as from an unset variable, must not make this host leave.
-  const auto is_name = [](const std::string& name) { return std::string(name.empty() ? "name a host" : ""); };
-  lost->check(is_name);
-  l->add_option("--stolen", w.leave.stolen, "shut the host with this name or id out, at once and for good")
-      ->check(is_name)
-      ->excludes(lost);
-  l->add_flag("--drop-history", w.leave.drops_history, "even if no other host takes all of this host's history")
-      ->excludes("--lost", "--stolen");
-  l->callback([&] { run = [&] { return leave(w.leave); }; });
-}
-
-void add_recovery(CLI::App& app, Words& w, Run& run) {
-  auto* u = app.add_subcommand("upgrade", "switch this host's daemon and mounts to the release that is installed");
-  u->add_option("--config", w.upgrade.config, "the configuration of the host")->check(is_word);
-  u->add_flag(kIsDueOption, w.upgrade.only_asks)->group("");
-  u->callback([&] { run = [&] { return upgrade(w.upgrade, w.socket); }; });
-  auto* d = app.add_subcommand("replace-disk", "move this host's data to a new disk, or fetch it from the other hosts");
-  d->add_option("CODE", w.disk.code, "if the old disk is lost: a code from `kinfs invite` on another host")
-      ->check(is_word);
-  d->add_option("--data-dir", w.disk.data_dir, "the new data directory (the same path as before)")->check(is_word);
-  d->add_flag("--force", w.disk.force, "with CODE: even if this host may have the only copy of a file");
-  d->add_option("--config", w.disk.config, "the configuration of the host")->check(is_word);
-  d->callback([&] { run = [&] { return replace_disk(w.disk, w.socket); }; });
-  auto* k = app.add_subcommand("new-key", "give a copied machine its own key and name; it keeps its files");
-  k->add_option("CODE", w.key.code, "from `kinfs invite` on another machine; without it, read from standard input");
-  k->add_option("--name", w.key.name, "this machine's new name in the cluster (default: the host name)");
-  k->add_option("--address", w.key.address, "HOST or HOST:PORT at which the others reach it (default: detected)");
-  k->add_option("--config", w.key.config, "the configuration of the host")->check(is_word);
-  k->callback([&] { run = [&] { return new_key(w.key, w.socket); }; });
-  auto* r = app.add_subcommand("reset", "start over: stop this host, and set its data, key and configuration aside");
-  r->add_flag("-y,--yes", w.reset.yes, "do not ask");
-  r->add_flag("--force", w.reset.force, "even if this host has not left its cluster");
-  r->add_option("--config", w.reset.config, "the configuration of the host")->check(is_word);
-  r->callback([&] { run = [&] { return reset_host(w.reset, w.socket); }; });
-  auto* e = app.add_subcommand("export", "write plain files from a data directory; exit 1 when some are missing");
-  e->add_option("DATA_DIR", w.exported.data_dir, "such as /var/lib/kinfs; only read")->required()->check(is_word);
-  e->add_option("DEST", w.exported.destination, "a new or empty folder")->required()->check(is_word);
-  e->add_flag("--snapshots", w.exported.with_snapshots, "write each snapshot too, into kinfs-snapshots");
-  e->add_option("--also", w.exported.also, "another host's data directory, for missing contents; may be repeated")
-      ->allow_extra_args(false);
-  e->callback([&] { run = [&] { return export_files(w.exported); }; });
-}
-
-void add_nodes(CLI::App& app, Words& w, Run& run) {
-  auto* n = app.add_subcommand("nodes", "show or change each host's share of the data, zone and roaming");
-  n->add_option("HOST", w.nodes_of.host, "the host to change");
-  auto* weight = n->add_option("--weight", w.nodes_of.weight, "store N times as much as a host of weight 1");
-  weight->transform(whole_number(1, kMaxWeight));
-  auto* zone =
-      n->add_option("--zone", w.nodes_of.zone, "where the host stands; copies go to different zones; '' for none");
-  n->add_option("--roaming", w.nodes_of.roaming, "whether the host works on its own copy, as a laptop should")
-      ->check([](const std::string& word) {
-        bool roams = false;
-        return CLI::detail::lexical_cast(word, roams) ? "" : "say yes or no, not '" + printable(word) + "'";
-      })
-      ->excludes(weight, zone);
-  n->add_flag("--drop-history", w.nodes_of.drops_history, "even if no near host takes all of that host's history")
-      ->needs("--roaming");
-  n->add_flag("--json", w.nodes_of.json, "print one JSON list");
-  n->callback([&] { run = [&] { return nodes(w.nodes_of); }; });
+/// Returns a command that runs in each share, unless the user has named one.
+Run in_shares(const Words& w, Run one) {
+  return [&w, one = std::move(one)] { return w.covers_shares ? in_each_instance(one) : one(); };
 }
 
 void add_kv(CLI::App& app, Words& w, Run& run) {
@@ -407,7 +159,7 @@ void add_views(CLI::App& app, Words& w, Run& run) {
   r->callback([&] { run = [&] { return ring(w.ring); }; });
   auto* brings = app.add_subcommand("sync", "wait until this host and the others are in sync");
   brings->add_option("PATH", w.sync.path, "any path in a mount; needed only if there are several");
-  brings->callback([&] { run = [&] { return sync(w.sync); }; });
+  brings->callback([&] { run = in_shares(w, [&] { return sync(w.sync); }); });
   auto* scrubs =
       app.add_subcommand("scrub", "check this host's data, and repair it; exit 1 when something was damaged");
   scrubs->callback([&] { run = [&] { return scrub(w.scrub); }; });
@@ -547,7 +299,7 @@ void add_pins(CLI::App& app, Words& w, Run& run) {
                                "end a pin or an eviction, so that the room decides again; exit 1 when there is none");
   u->add_option("PATH", w.pin.path, "as `kinfs pin --list` or `kinfs evict --list` prints it")->required();
   u->callback([&] { run = [&] { return unpin(w.pin); }; });
-  auto* a = app.add_subcommand("accept", "share changes of a stolen host that stay on this one");
+  auto* a = app.add_subcommand("accept", "share changes of a removed or stolen host that stay on this one");
   a->add_option("PATH", w.walk.path, "a file or folder in a mount")->check(is_word);
   a->add_flag("-r,--recursive", w.accept.recursive, "also all changes below a folder");
   a->add_flag("--all", w.accept.all, "all changes, also those without a path");
@@ -563,8 +315,10 @@ void add_traffic(CLI::App& app, Words& w, Run& run) {
   // CLI11 would take an empty word for none at all.
   auto* p = app.add_subcommand("pause", "stop exchanging changes with the other hosts, as on a metered line");
   p->add_option("--for", w.traffic.duration, "resume after this time, such as 30min or 2h")->check(is_word);
-  p->callback([&] { run = [&] { return pause_traffic(w.socket, w.traffic); }; });
-  app.add_subcommand("resume", "end a pause")->callback([&] { run = [&] { return resume_traffic(w.socket); }; });
+  p->callback([&] { run = in_shares(w, [&] { return pause_traffic(w.socket, w.traffic); }); });
+  app.add_subcommand("resume", "end a pause")->callback([&] {
+    run = in_shares(w, [&] { return resume_traffic(w.socket); });
+  });
   auto* l = app.add_subcommand("limit", "show or set how fast this host may send and receive");
   l->add_option("RATE", w.traffic.both, "for each direction: 500k or 2M (bytes a second), 8Mbit, or none")
       ->check(is_word);
@@ -628,7 +382,8 @@ void add_backup(CLI::App& app, Words& w, Run& run) {
   b->add_flag("--confirm", w.backup.confirms, "show that you have a copy of the password that kinfs has made")
       ->excludes("REPOSITORY", "--daily", "--password-file", "--new", "--stop");
   b->add_option("--host", w.backup.host, "that of this other host")->check(is_word)->needs("--stop");
-  b->callback([&] { run = [&] { return backup(w.backup, w.socket); }; });
+  b->callback(
+      [&] { run = [&] { return w.covers_shares ? backup_all_shares(w.backup) : backup(w.backup, w.socket); }; });
 }
 
 void add_watch(CLI::App& app, Words& w, Run& run) {
@@ -715,15 +470,22 @@ int exit_code_after_output(int code) {
 }
 
 /// Returns an exit code.
-int use_instance(const std::string& command, const Words& w) {
-  const auto is_among = [&](std::initializer_list<const char*> all) { return std::ranges::count(all, command) != 0; };
-  const bool changes_host = is_among({"leave", "reset", "replace-disk", "new-key", "upgrade"});
+int use_instance(const CLI::App& command, Words& w) {
+  const auto is_among = [&](std::initializer_list<const char*> all) {
+    return std::ranges::count(all, command.get_name()) != 0;
+  };
+  const bool makes_share = command.get_name() == "share" && command.got_subcommand("create");
+  const bool changes_host =
+      is_among({"leave", "reset", "replace-disk", "new-key", "upgrade"}) && w.leave.stolen.empty();
+  w.covers_shares = w.status.covers_shares = w.web.covers_shares = w.leave.has_no_share = w.shut_out.has_no_share =
+      means_all_instances(w.instance, w.socket) && !w.sync.path;
   auto how = changes_host ? InstanceBy::kKnownName : InstanceBy::kContext;
-  if (is_among({"init", "join"}) || !(w.reset.config + w.disk.config + w.key.config + w.upgrade.config).empty())
+  if (is_among({"init", "join"}) || makes_share ||
+      !(w.reset.config + w.disk.config + w.key.config + w.upgrade.config).empty())
     how = InstanceBy::kAnyName;
   if (const auto chosen = choose_instance(w.instance, w.socket, how); !chosen) return wrong_usage(chosen.error().text);
   // A path chooses its instance by itself.
-  if (w.instance.empty() && !w.sync.path && is_among({"invite", "token", "sync", "pause", "resume", "limit", "backup"}))
+  if (w.covers_shares && w.invite.path.empty() && is_among({"invite", "token", "limit", "people"}))
     say_which_instance(w.socket);
   return kExitDone;
 }
@@ -739,10 +501,12 @@ int main_of(int argc, char** argv) {
   Words words;
   Run run;
   app.add_option("--socket", words.socket, "the daemon's socket (default: $KINFS_SOCKET, else that of this host)");
-  app.add_option("--instance", words.instance,
-                 "which of this machine's clusters (default: that of the working directory)")
+  app.add_option("--share,--instance", words.instance,
+                 "which of this machine's shares (default: all, or else that of the working directory)")
       ->check(is_word);
   add_set_up(app, words, run);
+  add_shares(app, words, run);
+  add_leaving(app, words, run);
   add_recovery(app, words, run);
   add_nodes(app, words, run);
   add_kv(app, words, run);
@@ -778,11 +542,11 @@ int main_of(int argc, char** argv) {
     return kExitUsage;
   }
   for (const auto* command : app.get_subcommands()) {
-    if (const int code = use_instance(command->get_name(), words); code != kExitDone) return code;
+    if (const int code = use_instance(*command, words); code != kExitDone) return code;
   }
   words.kv.socket = words.status.socket = words.ring.socket = words.walk.socket = words.mount.socket =
       words.invite.socket = words.leave.socket = words.nodes_of.socket = words.scrub.socket = words.volume.socket =
-          words.typed.socket = words.sync.socket = words.pin.socket = words.socket;
+          words.typed.socket = words.sync.socket = words.pin.socket = words.shut_out.socket = words.socket;
   return exit_code_after_output(run ? run() : kExitUsage);
 }
 

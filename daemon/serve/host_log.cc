@@ -17,7 +17,8 @@ void HostLog::remember_parts() {
 void HostLog::look(std::int64_t mono_ms) {
   for (const auto& ban : node_.bans()) {
     if (!banned_.insert(ban.node).second) continue;
-    write_(true, fmt::format("{} is shut out: it was stolen, or let in by a stolen host", node_.name_of(ban.node)));
+    write_(true,
+           fmt::format("{} is shut out: it was removed or stolen, or let in by such a host", node_.name_of(ban.node)));
   }
   if (layout_ != node_.layout()) look_at_members();
   for (const auto& peer : node_.peers()) {

@@ -9,8 +9,10 @@
 #include "daemon/cli/common/conflict_stamp.h"
 #include "daemon/cli/common/history_notices.h"
 #include "daemon/cli/common/host_status.h"
+#include "daemon/cli/common/instances.h"
 #include "daemon/cli/common/lost_files.h"
 #include "daemon/cli/common/mounts.h"
+#include "daemon/cli/common/other_shares.h"
 #include "daemon/cli/common/verdict.h"
 #include "daemon/cli/common/volume_lookup.h"
 
@@ -19,13 +21,19 @@ namespace {
 
 std::string mount_of(const ShownTree& tree) { return mount_above(tree.top).value_or(fs::Mounted{}).directory; }
 
+/// Beside other shares, the volume home goes by the name of its share.
+std::string first_name(const ShownTree& tree) {
+  const auto volume = volume_at(mount_of(tree));
+  return tree.has_all_shares && volume == fs::kHomeName ? own_instance_name() : volume;
+}
+
 void add_mounted_volumes(const std::vector<ShownTree>& trees, Json& out) {
   std::string stamps;
   std::optional<int> count = 0;
   for (const auto& tree : trees) {
     auto session = Session::through_mount(tree.top);
     const auto found = volume_conflicts(session, "", tree.top, /*needs_index=*/true);
-    out["volumes"].push_back({{"name", volume_at(mount_of(tree))},
+    out["volumes"].push_back({{"name", tree.volume.empty() ? first_name(tree) : tree.volume},
                               {"top", printable(tree.top)},
                               {"path", tree.for_page(tree.top)},
                               {"conflicts", found ? Json(found->conflicts_size()) : Json()}});
@@ -36,9 +44,11 @@ void add_mounted_volumes(const std::vector<ShownTree>& trees, Json& out) {
   if (count) out["conflicts"] = {{"count", *count}, {"stamp", to_hex(bytes_view(short_sha256(stamps)))}};
 }
 
-void add_other_volumes(Session& daemon, Json& volumes) {
+void add_other_volumes(Session& daemon, const std::string& shown, Json& volumes) {
   for (const auto& name : file_volumes(daemon).value_or(std::vector<std::string>())) {
-    if (std::ranges::any_of(volumes, [&](const Json& one) { return one.at("name") == name; })) continue;
+    if (name == volume_at(shown) ||
+        std::ranges::any_of(volumes, [&](const Json& one) { return one.at("name") == name; }))
+      continue;
     const auto found = volume_conflicts(daemon, name, "", /*needs_index=*/true);
     volumes.push_back({{"name", name}, {"conflicts", found ? Json(found->conflicts_size()) : Json()}});
   }
@@ -96,6 +106,7 @@ Result<Json> PageOverview::now() {
   add_unsent_files(*status);
   add_backup_password_status(*status, socket);
   add_history_notices(*status);
+  if (tree.has_all_shares) add_other_shares(*status, socket, /*covers=*/true);
   const auto trees = with_other_volumes(tree);
   Json out{
       {"top", printable(tree.top)}, {"verdict", verdict_for_page(verdict_on(*status))}, {"changes", changes_in(trees)}};
@@ -104,7 +115,7 @@ Result<Json> PageOverview::now() {
   add_choices(trees, out);
   auto daemon = Session::open(socket);
   out["has_socket"] = daemon.has_value();
-  if (daemon && mount->directory == tree.top) add_other_volumes(*daemon, out["volumes"]);
+  if (daemon && mount->directory == tree.top) add_other_volumes(*daemon, tree.top, out["volumes"]);
   return out;
 }
 

@@ -5,8 +5,10 @@
 #include <cctype>
 
 #include "daemon/cli/common/conflict_search.h"
+#include "daemon/cli/common/instances.h"
 #include "daemon/cli/common/mounts.h"
 #include "daemon/cli/common/process.h"
+#include "daemon/cli/common/volume_lookup.h"
 #include "fs/past/times.h"
 
 namespace kinfs::daemon {
@@ -43,6 +45,14 @@ std::vector<ShownTree> with_other_volumes(const ShownTree& first) {
   auto session = Session::through_mount(first.top);
   for (const auto& [volume, top] : volumes_to_search(session).value_or(std::map<std::string, std::string>())) {
     if (top != first.top) out.push_back({top, volume});
+  }
+  for (const auto& share : first.has_all_shares ? instances() : std::vector<Instance>()) {
+    if (share.socket == socket_of(first)) continue;
+    for (const auto& [volume, top] : mounted_volumes(share.socket)) {
+      auto name = volume == fs::kHomeName ? share.name : share.name + "." + volume;
+      while (std::ranges::count(out, name, &ShownTree::volume) != 0) name += '_';
+      if (::access(top.c_str(), R_OK) == 0) out.push_back({top, name});
+    }
   }
   return out;
 }

@@ -22,6 +22,7 @@ inline constexpr std::size_t kMostShownBytes = 1 << 20;
 struct ShownTree {
   std::string top;  // absolute, and without symbolic links
   std::string volume = {};  // empty for the folder that `kinfs web` was started for
+  bool has_all_shares = false;  // the page covers the other shares of the machine too
 
   bool contains(const std::string& whole) const { return (whole + "/").starts_with(top + "/"); }
   /// Returns the page's form of a path that the tree contains.
@@ -37,6 +38,7 @@ struct ShownTree {
 };
 
 /// Returns `first`, and if that is a whole mount, a mount of each other volume of its host that this user can read.
+/// With `has_all_shares`, those of the other shares follow, as "SHARE" and "SHARE.VOLUME".
 std::vector<ShownTree> with_other_volumes(const ShownTree& first);
 /// Returns the socket of the tree's daemon.
 std::string socket_of(const ShownTree& tree);

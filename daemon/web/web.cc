@@ -6,6 +6,7 @@
 #include <atomic>
 #include <csignal>
 
+#include "daemon/cli/common/instances.h"
 #include "daemon/cli/common/mounts.h"
 #include "daemon/cli/desktop/notices.h"
 #include "daemon/cli/tree/file_copy.h"
@@ -106,12 +107,18 @@ WebReply route(const ShownTree& first, PageOverview& overview, const WebRequest&
   return {200, page_file_type(request.path), std::string(content)};
 }
 
-Result<ShownTree> tree_to_show(const std::string& path, const std::string& socket_option) {
-  const auto given = path.empty() ? usual_mount(socket_option) : path;
+Result<ShownTree> tree_to_show(const WebOptions& options, const std::string& socket_option) {
+  const bool has_all_shares = options.covers_shares && options.path.empty();
+  auto given = options.path.empty() ? usual_mount(socket_option) : options.path;
+  for (const auto& one : has_all_shares ? instances() : std::vector<Instance>()) {
+    if (given && ::access(given->c_str(), R_OK) == 0) break;
+    (void)choose_instance(one.name, "", InstanceBy::kAnyName);  // it has a good name
+    given = usual_mount("");
+  }
   if (!given) return fail(Errc::kUnavailable, "no mount of kinfs was found; mount it, or name one: kinfs web PATH");
   if (auto folder = OpenPath::folder(*given); !folder) return pass(std::move(folder));
   std::error_code error;
-  ShownTree tree{std::filesystem::canonical(*given, error)};
+  ShownTree tree{std::filesystem::canonical(*given, error), "", has_all_shares};
   if (!error && mount_above(tree.top)) return tree;
   return fail(Errc::kRefused, printable(*given) + " is not in a mount of kinfs; name a folder in one");
 }
@@ -124,7 +131,7 @@ Result<void> open_in_browser(const std::string& link) {
 
 Result<void> serve_page(const WebOptions& options, const std::string& socket_option) {
   constexpr unsigned kUnseenS = 3600;
-  auto tree = tree_to_show(options.path, socket_option);
+  auto tree = tree_to_show(options, socket_option);
   if (!tree) return pass(std::move(tree));
   use_own_unfinished_name();
   // The working directory would keep the mount busy.

@@ -1,5 +1,5 @@
 // A machine may be a member of several clusters. Each membership is an *instance*, with its own configuration, key,
-// data, socket and units. The default instance has the empty name.
+// data, socket and units. The default instance has the empty name. The manual and all messages call it a share.
 #pragma once
 
 #include <cstdlib>

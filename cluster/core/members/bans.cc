@@ -47,8 +47,9 @@ Result<NodeId> BanKeeper::find(const std::string& host) const {
   if (described.empty()) return fail(Errc::kNotFound, "no host of this cluster is or was called " + host);
   if (described.size() == 1) return found;
   // A guess could shut out the machine that has replaced the stolen one, and nothing takes that back.
-  return fail(Errc::kInvalid, fmt::format("several hosts are or were called {}, so name the stolen one by its id: {}",
-                                          host, fmt::join(described, ", ")));
+  return fail(Errc::kInvalid,
+              fmt::format("several hosts are or were called {}, so name the one to shut out by its id: {}", host,
+                          fmt::join(described, ", ")));
 }
 
 void BanKeeper::ban(const Asker& asker, const std::string& host) {
@@ -56,7 +57,7 @@ void BanKeeper::ban(const Asker& asker, const std::string& host) {
   if (!node) return net_.answer(run_.new_id(), asker, node.error());
   if (*node == run_.config.self) {
     return net_.answer(run_.new_id(), asker,
-                       Error{Errc::kRefused, host + " is this host: report its theft on another member"});
+                       Error{Errc::kRefused, host + " is this host: shut it out on another member"});
   }
   Ban ban;
   for (const auto& [member, role] : ring_.placement.history().head().roles) ban.known.insert(member);

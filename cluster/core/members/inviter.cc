@@ -13,7 +13,7 @@ Error refusal_of_inviter(const std::string& why) {
 Result<bool> Inviter::meet(NodeId host) {
   if (!run_.config.members_grow || host == run_.config.self)
     return fail(Errc::kRefused, "a member takes a code only from another host of a cluster that kinfs init has made");
-  if (ring_.bans.has(host)) return tl::unexpected(refusal_of_inviter("is shut out as stolen"));
+  if (ring_.bans.has(host)) return tl::unexpected(refusal_of_inviter("is shut out"));
   const auto& history = ring_.placement.history();
   const auto role = history.head().roles.find(host);
   if (role != history.head().roles.end() && role->second.part == Role::Part::kExcused)
@@ -33,7 +33,7 @@ void Inviter::heard(const Message& message) {
   if (ring_.peers.is_member(message.from) || run_.bug(PlantedBug::kIgnoreInviter)) return;
   const LayoutHistory theirs(gossip->layouts);
   if (bans_.would_ban_sender(message, theirs)) {
-    meeting_->refusal = refusal_of_inviter("was let in by a stolen host");
+    meeting_->refusal = refusal_of_inviter("was let in by a host that is shut out");
   } else if (!theirs.is_member(message.from)) {
     meeting_->refusal = refusal_of_inviter("is no member");
   } else {

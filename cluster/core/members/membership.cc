@@ -168,8 +168,7 @@ void Membership::admit(const Asker& asker, AdmitRequest request) {
   const auto members = ring_.peers.members();
   const auto& member = request.member;
   if (ring_.bans.has(member.node)) {
-    return net_.answer(run_.new_id(), asker,
-                       refused("the key of this host was reported as stolen: " + std::string(kToReturn)));
+    return net_.answer(run_.new_id(), asker, refused("the key of this host is shut out: " + std::string(kToReturn)));
   }
   const auto known_as =
       std::find_if(members.begin(), members.end(), [&](const Member& m) { return m.node == member.node; });
@@ -289,7 +288,7 @@ void Membership::change(const Asker& asker, const ChangeMemberRequest& request) 
   if (!error && (goes || (turns && !share.roams)) && *node == run_.config.self &&
       disk_.store.hint_count(kWithheld) != 0) {
     error = refused(
-        "some files are on this host alone, because a stolen host has changed them. Save, restore or remove them "
+        "some files are on this host alone, because a removed host has changed them. Save, restore or remove them "
         "first; see `Laptops that meet` in kinfs(7)");
   }
   if (!error && request.change == Change::kRoam && ring_.placement.head().near_hosts() == 1) {

@@ -102,7 +102,8 @@ std::string shown_repository(const std::string& repository) {
   return at != std::string::npos && colon < at ? repository.substr(0, colon) + repository.substr(at) : repository;
 }
 
-BackupFiles::BackupFiles(const std::string& socket) : stem_(backup_stem(socket)) {
+BackupFiles::BackupFiles(const std::string& socket)
+    : stem_(backup_secrets_stem(socket)), daily_file_(backup_stem(socket) + ".repository") {
   const bool is_of_system = ::geteuid() == 0 && socket == absolute_path(usual_socket());
   mounts_folder_ =
       is_of_system ? of_instance("/run/kinfs-backup", "@") : user_state_folder() + stem_.substr(stem_.rfind('/'));
@@ -117,7 +118,7 @@ Result<Descriptor> BackupFiles::lock() const {
 }
 
 Result<std::optional<BackupFiles::Daily>> BackupFiles::daily() const {
-  auto text = read_whole_file(stem_ + ".repository", kMostSettingBytes);
+  auto text = read_whole_file(daily_file_, kMostSettingBytes);
   if (!text && text.error().code == Errc::kNotFound) return std::nullopt;
   if (!text) return pass(std::move(text));
   text->erase(text->find_last_not_of('\n') + 1);
@@ -126,7 +127,7 @@ Result<std::optional<BackupFiles::Daily>> BackupFiles::daily() const {
 }
 
 Result<void> BackupFiles::set_daily(const std::optional<Daily>& daily) const {
-  const auto file = stem_ + ".repository";
+  const auto& file = daily_file_;
   if (daily) return write_private(file, fmt::format("{}\n{}\n", daily->repository, daily->password_file));
   if (::unlink(file.c_str()) != 0 && errno != ENOENT) return failure_at("remove", file);
   return {};

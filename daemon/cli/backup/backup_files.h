@@ -25,7 +25,7 @@ class BackupFiles {
 
   const std::string& stem() const { return stem_; }
   std::string password_file() const { return stem_ + kPasswordEnding; }
-  std::string variables_file() const { return stem_ + ".env"; }
+  std::string variables_file() const { return stem_ + kVariablesEnding; }
   /// Returns the folder below which volumes without a mount are mounted during a backup.
   const std::string& mounts_folder() const { return mounts_folder_; }
 
@@ -56,7 +56,7 @@ class BackupFiles {
   Result<void> confirm_password(const std::string& copy) const;
 
  private:
-  std::string stem_, mounts_folder_;
+  std::string stem_, daily_file_, mounts_folder_;
 };
 
 }  // namespace kinfs::daemon

@@ -12,6 +12,7 @@
 #include "daemon/base/numbers.h"
 #include "daemon/cli/clone/own_items.h"
 #include "daemon/cli/common/fstab.h"
+#include "daemon/cli/common/instances.h"
 #include "daemon/cli/setup/admission.h"
 #include "daemon/cli/setup/host_config.h"
 #include "daemon/cli/setup/new_host.h"
@@ -170,6 +171,8 @@ Result<int> Rekeying::replace_key(const Config& next) const {
   if (done = launcher_.stop(old_); !done) return pass(std::move(done));
   if (done = Launcher::give_to_daemon(next_key_file()); !done) return pass(std::move(done));
   ::unlink((old_.data_dir + "/invitations.json").c_str());  // the original honours them
+  if (instance_at(old_.socket))
+    ::unlink(machine_tag_file().c_str());  // the original's theft must not shut this one out
   if (std::rename(next_key_file().c_str(), old_.key_file.c_str()) != 0)
     return file_error("cannot replace", old_.key_file, errno);
   return code;

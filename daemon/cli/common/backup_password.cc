@@ -14,7 +14,14 @@
 namespace kinfs::daemon {
 namespace {
 
-std::string system_backup_stem() { return system_config_folder() + "/backup"; }
+/// The shares of a machine have one password and one file of variables, unless a share has files of its own.
+std::string secrets_stem(const std::string& own_folder, const std::string& machine_folder) {
+  const auto own = own_folder + "/backup";
+  const auto has = [&own](const char* ending) { return path_exists(own + ending); };
+  return has(kPasswordEnding) || has(kKnownEnding) || has(kVariablesEnding) ? own : machine_folder + "/backup";
+}
+
+std::string system_backup_stem() { return secrets_stem(system_config_folder(), system_config_folder("")); }
 
 std::uintmax_t size_or_zero(const std::string& file) {
   std::error_code error;
@@ -28,7 +35,12 @@ std::string backup_stem(const std::string& socket) {
   // The socket of another host, as in a lab, may lie in a folder that no boot keeps.
   if (socket != absolute_path(usual_socket()))
     return user_config_folder() + "/backup-" + to_hex(bytes_view(short_sha256(socket))).substr(0, 8);
-  return ::geteuid() == 0 ? system_backup_stem() : user_config_folder() + "/backup";
+  return (::geteuid() == 0 ? system_config_folder() : user_config_folder()) + "/backup";
+}
+
+std::string backup_secrets_stem(const std::string& socket) {
+  if (socket != absolute_path(usual_socket())) return backup_stem(socket);
+  return ::geteuid() == 0 ? system_backup_stem() : secrets_stem(user_config_folder(), user_config_folder(""));
 }
 
 bool is_password_unconfirmed(const std::string& stem) {
@@ -45,8 +57,11 @@ std::string confirm_password_words(const std::string& stem, const std::string& s
 }
 
 void add_backup_password_status(Status& status, const std::string& socket) {
+  // The password may be that of other shares alone.
+  if (!own_instance().empty() && std::ranges::count(status.backups, status.node.name, &Status::Backup::host) == 0)
+    return;
   const auto whole_socket = absolute_path(socket);
-  std::set<std::string> stems{backup_stem(whole_socket)};
+  std::set<std::string> stems{backup_secrets_stem(whole_socket)};
   if (whole_socket == absolute_path(system_socket())) stems.insert(system_backup_stem());
   for (const auto& stem : stems) {
     if (size_or_zero(stem + kKnownEnding) == 0 || !is_password_unconfirmed(stem)) continue;

@@ -16,9 +16,12 @@ inline constexpr std::size_t kMadeUpPasswordDigits = 40;
 inline constexpr const char* kPasswordEnding = ".password";
 inline constexpr const char* kKeptEnding = ".kept";    // exists if the user has the password
 inline constexpr const char* kKnownEnding = ".known";  // lists the repositories that have existed
+inline constexpr const char* kVariablesEnding = ".env";
 
 /// Returns the stem of this user's files for the host at `socket`, an absolute path.
 std::string backup_stem(const std::string& socket);
+/// Returns the stem of those that have the endings above. The shares of a machine may have it in common.
+std::string backup_secrets_stem(const std::string& socket);
 /// Whether the password file at `stem` looks made up, and is not known to be kept. Needs no right to read the file.
 bool is_password_unconfirmed(const std::string& stem);
 /// Returns what the user must do about such a password.

@@ -190,7 +190,7 @@ std::string mount_words(MountState state, const std::string& directory, const st
 }  // namespace
 
 std::string kinfs_command(const std::string& socket) {
-  return of_instance("kinfs", " --instance ") + (socket == usual_socket() ? "" : " --socket " + pasteable(socket));
+  return of_instance("kinfs", " --share ") + (socket == usual_socket() ? "" : " --socket " + pasteable(socket));
 }
 
 void add_mount_status(Status& status, const std::string& socket) {
@@ -313,7 +313,8 @@ std::string withheld_words(const Status& status) {
     names += (i == 0 ? ": " : ", ") + pasteable(paths[i]);
   if (paths.size() > kMostNamed) names += " and more";
   return fmt::format(
-      "changes that came from a stolen host stay on this host alone ({} in all){}. Other hosts do not show a folder "
+      "changes that came from a removed or stolen host stay on this host alone ({} in all){}. Other hosts do not show "
+      "a folder "
       "that it made. Your own changes all stay here too if it has changed a folder that some user cannot read. `kinfs "
       "accept -n --all` "
       "lists the paths; check each, then share it with `kinfs accept PATH`",

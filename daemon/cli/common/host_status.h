@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "daemon/cli/common/session.h"
+#include "fs/settle/settle.pb.h"
 
 namespace kinfs::daemon {
 

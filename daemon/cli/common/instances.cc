@@ -16,17 +16,15 @@ bool names_a_socket(const std::string& option) { return !option.empty() || !vari
 /// Returns no name if the default instance is meant.
 std::string implied_instance(const std::vector<Instance>& all) {
   const auto mount = mount_above(absolute_path("."));
-  if (!mount) return all.size() == 1 ? all.front().name : "";
-  const auto found = std::ranges::find(all, socket_of_mount(mount->directory, ""), &Instance::socket);
+  const auto found = std::ranges::find(all, mount ? socket_of_mount(mount->directory, "") : "", &Instance::socket);
   return found != all.end() ? found->name : "";
 }
 
-Status::Instance::State state_of_instance(const Instance& instance) {
-  using enum Status::Instance::State;
-  auto session = Session::open_as_user(instance.socket);
-  const auto status = session ? session->status() : pass(std::move(session));
-  if (status) return status->is_safe() ? kSafe : kNeedsAttention;
-  return status.error().code == Errc::kAccess || status.error().code == Errc::kRefused ? kUnknown : kDown;
+/// Such as the share of another person on the same machine.
+bool is_closed_to_user(const Instance& instance) {
+  if (::access(instance.socket.c_str(), W_OK) == 0 || errno != EACCES) return false;
+  const auto mounts = mounted_through(instance.socket);
+  return std::ranges::none_of(mounts, [](const std::string& one) { return ::access(one.c_str(), R_OK) == 0; });
 }
 
 }  // namespace
@@ -50,7 +48,7 @@ std::vector<Instance> instances() {
 
 std::string instance_options() {
   std::string out;
-  for (const auto& one : instances()) out += (out.empty() ? "--instance " : " or --instance ") + one.name;
+  for (const auto& one : instances()) out += (out.empty() ? "--share " : " or --share ") + one.name;
   return out;
 }
 
@@ -60,23 +58,21 @@ Result<void> choose_instance(const std::string& option, const std::string& socke
   const bool must_exist = how != InstanceBy::kAnyName && !names_a_socket(socket_option);
   const auto all = must_exist ? instances() : std::vector<Instance>();
   if (name.empty() && !all.empty() && all.back().name != kDefaultInstance) {
-    if (how == InstanceBy::kKnownName)
-      return fail(Errc::kInvalid, "this command must be told its cluster; add " + instance_options());
-    name = implied_instance(all);
+    if (how == InstanceBy::kKnownName && all.size() > 1)
+      return fail(Errc::kInvalid, "this command must be told its share; add " + instance_options());
+    name = all.size() == 1 ? all.front().name : implied_instance(all);
   }
   if (name.empty()) return {};
   if (!is_instance_name(name)) {
     return fail(
         Errc::kInvalid,
-        fmt::format("{} cannot be the name of an instance; use up to 32 of a-z, 0-9, _ and -, and begin with no dash",
+        fmt::format("{} cannot be the name of a share; use up to 32 of a-z, 0-9, _ and -, and begin with no dash",
                     printable(name)));
   }
   if (must_exist && name != kDefaultInstance && std::ranges::count(all, name, &Instance::name) == 0) {
-    return fail(
-        Errc::kNotFound,
-        fmt::format(
-            "no instance here is called {}; `kinfs status` lists them, and `kinfs init` or `kinfs join` sets one up",
-            name));
+    return fail(Errc::kNotFound, fmt::format("no share here is called {}; `kinfs share list` lists them, and `kinfs "
+                                             "share create` or `kinfs join` sets one up",
+                                             name));
   }
   ::setenv(kInstanceVariable, name.c_str(), 1);
   return {};
@@ -84,18 +80,45 @@ Result<void> choose_instance(const std::string& option, const std::string& socke
 
 void say_which_instance(const std::string& socket_option) {
   if (names_a_socket(socket_option) || instances().size() < 2) return;
-  complain(fmt::format("this is for the instance {:?}; --instance NAME chooses another one",
-                       own_instance().empty() ? kDefaultInstance : own_instance()));
+  complain(fmt::format("this is for the share {:?}; --share NAME chooses another one", own_instance_name()));
 }
 
-std::vector<Status::Instance> status_of_instances() {
-  std::vector<Status::Instance> out;
-  const auto all = instances();
-  if (all.size() == 1 && all.front().name == kDefaultInstance) return out;
-  out.reserve(all.size());
-  for (const auto& one : all)
-    out.push_back({one.name, one.socket, state_of_instance(one), mounted_through(one.socket)});
-  return out;
+bool means_all_instances(const std::string& option, const std::string& socket_option) {
+  return option.empty() && variable_or(kInstanceVariable).empty() && !names_a_socket(socket_option) &&
+         instances().size() > 1;
+}
+
+std::string own_instance_name() { return own_instance().empty() ? kDefaultInstance : own_instance(); }
+
+std::optional<Instance> instance_at(const std::string& socket) {
+  for (auto& one : instances()) {
+    if (absolute_path(one.socket) == absolute_path(socket)) return std::move(one);
+  }
+  return std::nullopt;
+}
+
+InstanceScope::InstanceScope(const std::string& name) : before_(variable_or(kInstanceVariable)) {
+  ::setenv(kInstanceVariable, name.c_str(), 1);
+}
+
+InstanceScope::~InstanceScope() {
+  before_.empty() ? ::unsetenv(kInstanceVariable) : ::setenv(kInstanceVariable, before_.c_str(), 1);
+}
+
+int in_each_instance(const std::function<int()>& run) {
+  std::optional<int> worst;
+  for (const auto& one : instances()) {
+    if (is_closed_to_user(one) || interrupted()) continue;
+    const InstanceScope scope(one.name);
+    (void)std::fflush(stdout);
+    complain(fmt::format("the share {}:", one.name));
+    worst = std::max(worst.value_or(kExitDone), run());
+  }
+  return worst ? *worst : give_up({Errc::kRefused, "all shares of this machine are closed to you; run this with sudo"});
+}
+
+std::string machine_tag_file() {
+  return (::geteuid() == 0 ? system_config_folder("") : user_config_folder("")) + "/machine-tag";
 }
 
 }  // namespace kinfs::daemon

@@ -44,7 +44,7 @@ std::string how_to_start(const std::string& socket) {
                          daemon_service());
   } else if (socket == usual_socket()) {
     if (has_systemd) return fmt::format("start it with `systemctl --user start {}`", daemon_service());
-    return fmt::format("start it with `{} mount home DIR`", of_instance("kinfs", " --instance "));
+    return fmt::format("start it with `{} mount home DIR`", of_instance("kinfs", " --share "));
   }
   return "start it with `kinfsd --config FILE`";
 }

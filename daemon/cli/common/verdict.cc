@@ -186,6 +186,20 @@ Verdict with_headline(const Status& s) {
   return s.is_safe() ? good_news(s) : Verdict{tone, passing_headline(s)};
 }
 
+/// The share that has the worst news speaks for all. The one that is shown comes first among equals.
+Verdict verdict_on_all_shares(const Status& s) {
+  using enum Status::Instance::State;
+  auto all = items_of(s.instances);
+  std::erase_if(all, [](const Status::Instance& one) { return one.state == kUnknown; });
+  const auto& worst = *std::ranges::min_element(
+      all, {}, [](const Status::Instance& one) { return std::tuple(one.state == kSafe, one.is_good, !one.is_shown); });
+  if (worst.is_good)
+    return {Verdict::Tone::kGood, all.size() > 1 ? fmt::format("Your work is safe in all {} shares.", all.size())
+                                                 : worst.headline.value_or("")};
+  return {worst.state == kSafe ? Verdict::Tone::kCalm : Verdict::Tone::kWarn,
+          fmt::format("In the share {}: {}", worst.name, worst.headline.value_or("kinfsd does not answer."))};
+}
+
 std::vector<std::string> notes_on(const Status& s) {
   std::vector<std::string> out;
   if (s.only_here != 0 && s.unsent.age_s >= 3600)
@@ -210,8 +224,8 @@ std::vector<std::string> notes_on(const Status& s) {
   if (s.conflicts.value_or(0) != 0) out.push_back(conflicts_words(static_cast<int>(*s.conflicts)) + ".");
   for (const auto& other : items_of(s.instances)) {
     using enum Status::Instance::State;
-    if (!other.is_shown && other.state != kSafe && other.state != kUnknown)
-      out.push_back(fmt::format("Another instance needs a look; see `kinfs status --instance {}`.", other.name));
+    if (!s.covers_instances && !other.is_shown && other.state != kSafe && other.state != kUnknown)
+      out.push_back(fmt::format("Another share needs a look; see `kinfs status --share {}`.", other.name));
   }
   return out;
 }
@@ -224,7 +238,9 @@ std::string last_seen_words(const Status::Host& host) {
 }
 
 Verdict verdict_on(const Status& status) {
-  auto out = with_headline(status);
+  const bool is_of_all =
+      status.covers_instances && std::ranges::any_of(items_of(status.instances), &Status::Instance::is_shown);
+  auto out = is_of_all ? verdict_on_all_shares(status) : with_headline(status);
   out.headline = printable(out.headline);
   const auto& unsent = status.unsent;
   for (const auto& path : unsent.paths) out.files.push_back(printable(path));

@@ -6,6 +6,7 @@
 #include "daemon/cli/common/conflict_search.h"
 #include "daemon/cli/common/copy_counts.h"
 #include "daemon/cli/common/history_notices.h"
+#include "daemon/cli/common/instances.h"
 #include "daemon/cli/common/meter.h"
 #include "daemon/cli/common/mounts.h"
 #include "daemon/cli/conflicts/siblings.h"
@@ -133,6 +134,11 @@ void TroubleFinder::look_at(const std::string& mount, const std::string& socket,
   // The trouble is not over while some of the work still waits.
   if (auto unsent = unsent_work(*status, mount); !unsent.empty() || status->unsent.age_s < kLongWaitS)
     out["unsent " + socket] = std::move(unsent);
+  // These two name no path by themselves.
+  for (const auto& source : {"backups " + socket, "unsent " + socket}) {
+    if (!out.contains(source) || instances().size() < 2) continue;
+    for (auto& one : out.at(source)) one.words.insert(0, printable(mount) + ": ");
+  }
 }
 
 Troubles TroubleFinder::look() {

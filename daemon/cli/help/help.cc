@@ -18,8 +18,8 @@ namespace {
 
 // A command that is not named here is listed under "Other commands".
 constexpr std::pair<const char*, const char*> kSubjects[] = {
-    {"Set up hosts", "init invite join nodes leave upgrade replace-disk new-key reset"},
-    {"Shared directories", "mount umount eject volume local per-host"},
+    {"Set up hosts", "init invite join nodes leave remove-host upgrade replace-disk new-key reset"},
+    {"Shared directories", "share people mount umount eject volume local per-host"},
     {"See what goes on", "status copies web notify watch ring scrub"},
     {"Laptops and slow lines", "sync pin evict unpin not-here pause resume limit accept"},
     {"Conflicts", "conflicts diff merge resolve"},

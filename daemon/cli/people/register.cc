@@ -52,10 +52,7 @@ Result<void> put_people_row(Session& session, const std::string& name, Bytes val
 
 /// The machine's own id would not do: images of a system often share it.
 std::string machine_tag(const std::string& socket) {
-  const auto all = instances();
-  const auto own =
-      std::ranges::find(all, absolute_path(socket), [](const Instance& one) { return absolute_path(one.socket); });
-  if (own == all.end()) return "";
+  if (!instance_at(socket)) return "";
   const auto file = machine_tag_file();
   // It fails if the file is there already. After any other failure, the machine stays unknown.
   (void)create_whole_file(file, fmt::format("{:016x}{:016x}\n", cluster::fresh_random(), cluster::fresh_random()),

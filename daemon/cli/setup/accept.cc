@@ -31,7 +31,7 @@ Result<void> check_folders_above(const std::vector<WithheldChange>& meant, const
       return fail(
           Errc::kRefused,
           fmt::format(
-              "{} lies in a folder that the stolen host has changed too; check that, and run `kinfs accept {}` first",
+              "{} lies in a folder that the removed host has changed too; check that, and run `kinfs accept {}` first",
               printable(*below), pasteable(other.path)));
     }
   }
@@ -82,9 +82,10 @@ int accept_changes(const WalkOptions& where, const AcceptOptions& options) {
   const auto changes = changes_to_accept(*session, *start, options);
   if (!changes) return give_up(changes.error());
   if (changes->empty()) {
-    complain(options.all ? "no change of a stolen host waits here"
-                         : printable(start->path) +
-                               " has no change of a stolen host that waits; `kinfs accept -n --all` lists them");
+    complain(options.all
+                 ? "no change of a removed or stolen host waits here"
+                 : printable(start->path) +
+                       " has no change of a removed or stolen host that waits; `kinfs accept -n --all` lists them");
     return kExitAttention;
   }
   std::set<std::string> printed;

@@ -116,6 +116,16 @@ std::string obstacle_to_mounting(const std::string& directory, bool imports) {
                      printable(entry->path().filename().string()));
 }
 
+/// Returns the mount point of kinfs above `directory`, mounted now or not; empty if there is none.
+std::string share_around(const std::string& directory) {
+  const auto all = instances();
+  for (auto above = folder_above(directory); above != "/" && !above.empty(); above = folder_above(above)) {
+    const auto closes = [&](const Instance& one) { return kinfs::fs::is_closed_mount_point(one.socket, above); };
+    if (has_kinfs_at(above) || (::geteuid() == 0 && std::ranges::any_of(all, closes))) return above;
+  }
+  return {};
+}
+
 /// systemd knows one mount for each path, so no boot could put kinfs on top of the disk. The mount would also hide a
 /// data directory there.
 std::string advice_for_top_of_disk(const std::string& top, const std::string& data_dir) {
@@ -216,6 +226,14 @@ Result<void> check_mount_point(const std::string& directory, const Config& confi
   if (::geteuid() != 0 && !find_program("fusermount3")) {
     return fail(Errc::kRefused, "cannot mount without root, because fusermount3 is missing; install the package fuse3");
   }
+  if (const auto outer = share_around(directory); !outer.empty()) {
+    return fail(
+        Errc::kRefused,
+        fmt::format(
+            "cannot mount at {0}: it lies in the shared folder {1}, and shares cannot lie in each other. Choose a "
+            "place outside; to share files of {1}, move them there, and add --import",
+            printable(directory), printable(outer)));
+  }
   const bool is_ready = kinfs::fs::is_closed_mount_point(config.socket, directory) &&
                         (path_exists(config.data_dir + "/FORMAT") || !kinfs::fs::has_early_files(directory));
   auto why = is_ready ? "" : obstacle_to_mounting(directory, imports);
@@ -237,9 +255,9 @@ Result<void> check_data_dir(const std::string& path) {
   if (mount_above(path)) return refuse("it lies in a mount of kinfs");
   for (const auto& other : instances()) {
     const auto config = load_config(other.config_file);
-    const bool is_own = other.name == (own_instance().empty() ? kDefaultInstance : own_instance());
+    const bool is_own = other.name == own_instance_name();
     if (!is_own && config && (lies_in(path, config->data_dir) || lies_in(config->data_dir, path)))
-      return refuse(("it overlaps that of the instance " + other.name).c_str());
+      return refuse(("it overlaps that of the share " + other.name).c_str());
   }
   std::error_code ignored;
   if (path_exists(path) && !std::filesystem::is_directory(path, ignored)) return refuse("it is a file");

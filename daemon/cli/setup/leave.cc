@@ -29,7 +29,7 @@ void say_what_lost_allows(const Status& status, const std::string& host) {
   complain(
       fmt::format("{0} can read nothing new with its own key, but that key stays valid: if it comes back, the changes "
                   "and removals that were made on it reach all hosts, and so do hosts that it has let in. If it may be "
-                  "in the wrong hands, run: kinfs leave --stolen {0}",
+                  "in the wrong hands, run: kinfs remove-host {0}",
                   printable(host)));
 }
 
@@ -181,6 +181,14 @@ int remove_lost(const std::string& socket, Session& session, const Status& statu
       session.change_member({options.lost, cluster::ChangeMemberRequest::Change::kExcuse, options.force, 1, ""});
   if (!changed) return give_up(changed.error());
   if (!loss.empty()) complain(loss);
+  // A near host may have confirmed writes that it alone still has, so it keeps its key.
+  for (const auto& one : status.ring.value_or(Status::Ring()).hosts) {
+    if (!one.roaming || (one.name != options.lost && one.id != options.lost)) continue;
+    const int code = shut_out_of_share({.socket = socket, .host = one.id});
+    if (auto followed = follow_change(socket, false); !followed) return give_up(followed.error());
+    fmt::print("{} is no longer a member.\n", printable(one.name));
+    return code;
+  }
   say_what_lost_allows(status, options.lost);
   // Laptops own nothing, so no copies move until a new server joins.
   if (is_only_server(status, options.lost)) {
@@ -201,7 +209,9 @@ int remove_lost(const std::string& socket, Session& session, const Status& statu
 
 int leave(const LeaveOptions& options) {
   const auto socket = socket_path_of(options.socket);
-  if (!options.stolen.empty()) return shut_out(socket, options.stolen);
+  if (!options.stolen.empty())
+    return shut_out(
+        {options.socket, options.stolen, ShutOutOptions::Reason::kStolen, /*force=*/true, options.has_no_share});
   const bool self_leaves = options.lost.empty();
   if (self_leaves && options.force) return wrong_usage("--force requires --lost");
   if (self_leaves) {

@@ -12,6 +12,7 @@ struct LeaveOptions {
   std::string lost;    // the lost host to remove; empty: this host leaves
   bool force = false;  // removes a lost host even when no majority of the hosts can be reached
   std::string stolen;  // the host to shut out instead; see stolen.h
+  bool has_no_share = false;   // see ShutOutOptions
   bool drops_history = false;  // this host leaves even if no other one takes all of its history
 };
 /// Prints the progress, and returns when all data is handed over. After an interrupt the cluster finishes by

@@ -118,8 +118,7 @@ Result<NewHost> NewHost::look(const SetUpOptions& options) {
   }
   if (host.is_configured()) return host;
   if (options.user && !own_instance().empty() && path_exists(system_config_file()))
-    return fail(Errc::kExists,
-                fmt::format("this machine has an instance {} already; choose another name", own_instance()));
+    return fail(Errc::kExists, fmt::format("this machine has a share {} already; choose another name", own_instance()));
   for (const char* section : {"[cluster", "[[cluster", "[quorum", "cluster.", "quorum."}) {
     if (("\n" + host.text_).find(fmt::format("\n{}", section)) == std::string::npos) continue;
     return fail(Errc::kRefused, fmt::format("{} already describes a cluster (a line begins with {}); remove that part, "
@@ -169,7 +168,7 @@ Result<void> NewHost::choose_places() {
 }
 
 std::string NewHost::belongs_already() const {
-  const auto kinfs = of_instance("kinfs", " --instance ");
+  const auto kinfs = of_instance("kinfs", " --share ");
   // The configuration of a host that joined lists other hosts.
   const auto alone =
       config_.members.empty()
@@ -178,7 +177,7 @@ std::string NewHost::belongs_already() const {
           : "";
   return fmt::format(
       "this host belongs to cluster {0} already; see {1}.\n"
-      "  To be in a further cluster as well, add --instance with a new name.\n"
+      "  To be in a further share as well, add --share with a new name.\n"
       "  If `{3} status` finds no daemon, run: {2}\n"
       "  If its address is wrong, correct cluster.address in that file, and restart the daemon.\n"
       "  If its disk is new, run: {3} replace-disk\n"
@@ -230,7 +229,7 @@ int NewHost::agree_on_import() {
   if (code != kExitDone && !is_importing() && !config_.members.empty()) {
     complain(fmt::format(
         "this host is a member, and receives the cluster's files; to go back, run `{0} leave`, then `{0} reset`",
-        of_instance("kinfs", " --instance ")));
+        of_instance("kinfs", " --share ")));
   }
   return code;
 }
@@ -386,7 +385,8 @@ Result<void> NewHost::start(const std::function<Result<void>()>& meet) const {
 }
 
 int NewHost::finish() {
-  const bool is_new = path_exists(launcher_.unfinished_mark());
+  // The mark of `kinfs replace-disk` has a path in it.
+  const bool is_new = path_exists(launcher_.unfinished_mark()) && read_small(launcher_.unfinished_mark()).empty();
   const auto socket = absolute_path(config_.socket);
   if (auto met = is_new ? set_up_people(socket, options_.people, config_.members.empty()) : Result<void>(); !met)
     return give_up(met.error());
@@ -426,7 +426,7 @@ int NewHost::mount() const {
 void NewHost::say_how_it_comes_back() const {
   const auto& directory = options_.mount;
   if (!own_instance().empty())
-    fmt::print("for this cluster, run kinfs inside its mounted folder, or with --instance {}\n", own_instance());
+    fmt::print("the share is called {0} here; where a command must be told, add --share {0}\n", own_instance());
   if (launcher_.is_of_user()) {
     if (!directory.empty()) fmt::print("mounted at {}\n", printable(directory));
     if (!directory.empty() && ::access(directory.c_str(), W_OK) != 0 && errno == EACCES) {
@@ -438,7 +438,7 @@ void NewHost::say_how_it_comes_back() const {
                              "`loginctl enable-linger`"
                            : "systemd does not manage this login, so kinfs will not start by itself; after a restart "
                              "of the machine, run `" +
-                                 of_instance("kinfs", " --instance ") + " mount home DIR`");
+                                 of_instance("kinfs", " --share ") + " mount home DIR`");
     return;
   }
   if (!directory.empty()) print_fstab_line({config_.socket, "home", directory, options_.id_options}, config_.name);

@@ -34,7 +34,7 @@ void print_steps_to_new_server(const Status& status) {
       "     A laptop that is away can do that when it is back, and keeps its unsent work.\n"
       "If {0} has been away itself, begin on the laptop that has reached the server last instead:\n"
       "{0} cannot tell the new server of laptops that have joined meanwhile.\n",
-      status.node.name, of_instance("kinfs", " --instance "));
+      status.node.name, of_instance("kinfs", " --share "));
 }
 
 void tell_of_absent_laptops(const Status& status) {

@@ -49,7 +49,8 @@ Result<cluster::Invitation> read_invitation(std::istream& in, bool is_terminal) 
 
 std::vector<std::string> with_code_in_one_piece(std::vector<std::string> words) {
   const auto command = std::find_if(words.begin(), words.end(), [is_value = false](const auto& word) mutable {
-    return !std::exchange(is_value, word == "--socket" || word == "--instance") && !word.starts_with('-');
+    return !std::exchange(is_value, word == "--socket" || word == "--share" || word == "--instance") &&
+           !word.starts_with('-');
   });
   if (command == words.end() || (*command != "join" && *command != "replace-disk")) return words;
   const auto is_punctuation = [](const std::string& word) {

@@ -8,8 +8,9 @@
 #include <random>
 
 #include "cluster/net/zmq_transport.h"
-#include "daemon/base/numbers.h"
+#include "daemon/cli/common/conflict_search.h"
 #include "daemon/cli/common/host_status.h"
+#include "daemon/cli/common/instances.h"
 #include "daemon/cli/common/process.h"
 #include "daemon/cli/common/session.h"
 #include "daemon/cli/setup/admission.h"
@@ -18,9 +19,7 @@
 #include "daemon/cli/setup/nodes.h"
 #include "daemon/cli/setup/old_disk.h"
 #include "daemon/cli/setup/only_server.h"
-#include "daemon/join/invitations.h"
 #include "daemon/join/key_file.h"
-#include "fs/past/times.h"
 
 namespace kinfs::daemon {
 namespace {
@@ -69,40 +68,21 @@ Result<void> meet_again(const NewHost& host, const cluster::Invitation& invitati
   return !taken && is_listed && taken.error().code == Errc::kUnavailable ? Result<void>() : taken;
 }
 
+/// A member of that cluster keeps the name under which it has joined.
+std::string share_for(const cluster::Invitation& invitation) {
+  for (const auto& one : instances()) {
+    const auto config = load_config(one.config_file);
+    if (config && config->cluster_id == invitation.cluster_id) return one.name;
+  }
+  return invitation.share;
+}
+
 /// The steps of `kinfs init` up to the configuration.
 Result<void> found_cluster(NewHost& host, std::uint32_t copies) {
   if (auto planned = host.plan(new_cluster_id(), copies, ""); !planned || host.is_dry_run()) return planned;
   if (auto keys = host.keys(); !keys) return pass(std::move(keys));
   if (auto allowed = host.allow_founding(); !allowed) return allowed;
   return host.write_config({});
-}
-
-/// Adds today's address to a code whose address this machine does not have, and says so.
-std::string with_own_address(const std::string& code) {
-  auto invitation = cluster::decode_invitation(code);
-  if (!invitation || !is_foreign_address(invitation->address)) return code;
-  const auto own = machine_address("");
-  if (own.empty()) return code;
-  invitation->own_address = fmt::format("tcp://{}:{}", own, parse_address(invitation->address)->second);
-  complain(fmt::format("this host is at {} today, and its cluster.address is {}; the code has both",
-                       invitation->own_address, invitation->address));
-  return cluster::encode_invitation(*invitation);
-}
-
-/// Has the daemon dial the new host at `numbers`, which are those of `address`. Returns a code that tells of that.
-Result<std::string> with_dialling(Session& session, const std::string& code, const std::string& address,
-                                  const std::vector<std::string>& numbers) {
-  auto invitation = cluster::decode_invitation(code);
-  if (!invitation) return pass(std::move(invitation));
-  const auto id = Invitations::id_of_key(cluster::key_pair_of(invitation->secret_key).public_key);
-  for (const auto& number : numbers) {
-    auto begun = session.admin("dial-guest", {id, number});
-    if (begun) continue;
-    (void)session.admin("withdraw", {id});
-    return pass(std::move(begun));
-  }
-  invitation->dials = address;
-  return cluster::encode_invitation(*invitation);
 }
 
 /// Ends a command that has failed after it wrote the configuration.
@@ -214,35 +194,10 @@ int init(const InitOptions& options) {
   fmt::print("{} is the first host of cluster {}; others reach it at {}\n", config.name, config.cluster_id,
              config.address);
   if (const auto code = host->finish(); code != kExitDone) return stop_half_done(code);
-  fmt::print("to add a host: `{} invite` here prints an invitation code; run `kinfs join CODE` there\n",
-             of_instance("kinfs", " --instance "));
-  return kExitDone;
-}
-
-int invite(const InviteOptions& options) {
-  const auto seconds = parse_duration_s(options.valid);
-  if (!seconds) {
-    return wrong_usage(
-        fmt::format("--valid {} is not a duration; write numbers with units, such as 30min, 1h30m, 2d or 1w",
-                    printable(options.valid)));
-  }
-  const auto guest = options.dial.empty() ? "" : full_address(options.dial, parse_address(Config().listen)->second);
-  const auto numbers = check_dialled(guest) ? cluster::numeric_addresses(guest) : std::vector<std::string>();
-  if (!guest.empty() && numbers.empty()) {
-    return wrong_usage(fmt::format("--dial {} names no host; give the new host's name or address, as HOST or HOST:PORT",
-                                   printable(options.dial)));
-  }
-  auto session = Session::open(socket_path_of(options.socket));
-  if (!session) return give_up(session.error());
-  auto invited = session->admin("invite", {std::to_string(*seconds)});
-  if (!invited) return give_up(invited.error());
-  const std::string word = invited->at("word");
-  const auto code = guest.empty() ? with_own_address(word) : with_dialling(*session, word, guest, numbers);
-  if (!code) return give_up(code.error());
-  fmt::print("{}\n", *code);
-  fmt::print(stderr,
-             "kinfs: with `kinfs join CODE` one host can join, until {}; keep the code secret, like a password\n",
-             kinfs::fs::as_local_time(invited->at("expires")));
+  const bool names_folder = !own_instance().empty() && !options.host.mount.empty();
+  fmt::print("to add a host: `{}` here prints an invitation code; run `kinfs join CODE` there\n",
+             names_folder ? "kinfs invite " + pasteable(absolute_path(options.host.mount))
+                          : of_instance("kinfs", " --share ") + " invite");
   return kExitDone;
 }
 
@@ -250,6 +205,8 @@ int join(const JoinOptions& options) {
   auto invitation = invitation_of(options.word);
   if (!invitation) return wrong_usage(invitation.error().text);
   auto wanted = options.host;
+  if (wanted.config.empty() && variable_or(kInstanceVariable).empty())
+    (void)choose_instance(share_for(*invitation), "", InstanceBy::kAnyName);  // the name of a code is a good one
   if (wanted.address.empty()) wanted.address = invitation->dials;
   auto host = NewHost::look(wanted);
   if (!host) return give_up(host.error());

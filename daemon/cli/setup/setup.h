@@ -1,4 +1,4 @@
-// kinfs init, kinfs invite and kinfs join: make a cluster, and add hosts to it.
+// kinfs init and kinfs join: make a cluster, and add hosts to it.
 //
 // init and join leave a configuration with a section [cluster], a key file and a running kinfsd on the host, under
 // systemd where possible. After an interrupt, the same command continues the setup.
@@ -16,20 +16,13 @@ struct InitOptions {
 /// Makes a cluster of this host alone.
 int init(const InitOptions& options);
 
-struct InviteOptions {
-  std::string socket;
-  std::string valid = "1h";  // see parse_duration_s
-  std::string dial;          // HOST or HOST:PORT of the new host, if that cannot reach this one
-};
-/// Prints an invitation code, with which one host can join.
-int invite(const InviteOptions& options);
-
 struct JoinOptions {
   SetUpOptions host;
   std::string word = "-";  // the code as it was pasted; "-": it comes from standard input
   bool roaming = false;  // the host is to roam
 };
-/// Makes this host a member of the cluster that the invitation code names. For a member, see new_code.h.
+/// Makes this host a member of the cluster that the invitation code names. For a member, see new_code.h. Unless the
+/// user has named an instance or a configuration, the code chooses the instance of this process.
 int join(const JoinOptions& options);
 
 }  // namespace kinfs::daemon

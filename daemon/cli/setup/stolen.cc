@@ -4,12 +4,17 @@
 #include <fmt/ranges.h>
 
 #include <algorithm>
+#include <map>
+#include <set>
 #include <vector>
 
+#include "daemon/cli/common/conflict_search.h"
+#include "daemon/cli/common/instances.h"
 #include "daemon/cli/common/process.h"
 #include "daemon/cli/common/thefts.h"
 #include "daemon/cli/setup/last_copies.h"
 #include "daemon/cli/setup/only_server.h"
+#include "daemon/cli/setup/other_hosts.h"
 
 namespace kinfs::daemon {
 namespace {
@@ -33,25 +38,33 @@ bool may_confirm_soon(const Status& status, const Status::Stolen& stolen) {
   });
 }
 
-int report_theft(const Status& status, const Status::Stolen& stolen) {
+int report_ban(const Status& status, const Status::Stolen& stolen, bool is_theft, bool was_near) {
   const auto& name = stolen.name;
   const auto gaps = gaps_of(stolen);
   fmt::print("{} is shut out {}: its keys are refused, and its connections are closed.\n", name,
-             gaps.empty() ? "on all hosts" : "on the hosts that have heard of the theft");
-  fmt::print("The files that are on its disk stay readable to the thief: change the passwords and keys among them.\n");
+             gaps.empty() ? "on all hosts" : "on the hosts that have heard of it");
+  if (is_theft) {
+    fmt::print(
+        "The files that are on its disk stay readable to the thief: change the passwords and keys among them.\n");
+  } else {
+    fmt::print(
+        "It keeps the files that are on its disk, and its unsent work stays there; see A COLLEAGUE LEAVES in "
+        "kinfs-howto(7).\n");
+  }
   fmt::print(
       "Tokens that were created on it have ended. See `kinfs token list`, and revoke any that it knew or that you do "
       "not know.\n");
   if (status.cluster.by_invitation) {
     fmt::print(
-        "Each host withdraws its open invitations when it hears of the theft. The other hosts replace the copies that "
-        "{} had; `kinfs status` shows the progress.\n",
-        name);
+        "Each host withdraws its open invitations when it hears of this.{}\n",
+        was_near
+            ? fmt::format(" The other hosts replace the copies that {} had; `kinfs status` shows the progress.", name)
+            : "");
   } else {
     fmt::print("The configuration lists the hosts of this cluster, so {} still counts as a host that is down.\n", name);
   }
   for (const auto& host : stolen.let_in) {
-    fmt::print("{0} joined by an invitation of {1}, and stays a member. If it is not yours: kinfs leave --stolen {0}\n",
+    fmt::print("{0} joined by an invitation of {1}, and stays a member. To shut it out too: kinfs remove-host {0}\n",
                host, name);
   }
   (void)std::fflush(stdout);
@@ -59,15 +72,107 @@ int report_theft(const Status& status, const Status::Stolen& stolen) {
   return gaps.empty() ? kExitDone : kExitAttention;
 }
 
+bool is_near_host(const Status& status, const std::string& host) {
+  return std::ranges::any_of(status.ring.value_or(Status::Ring()).hosts, [&](const Status::Ring::Share& one) {
+    return (one.name == host || one.id == host) && !one.roaming && one.owned != 0;
+  });
+}
+
+/// Returns the shares in which the command is to shut the host out, each with what to call it there.
+Result<std::map<std::string, std::string>> shares_of_host(const ShutOutOptions& options, const OtherHosts& hosts) {
+  const bool is_theft = options.reason == ShutOutOptions::Reason::kStolen;
+  std::map<std::string, std::string> out;
+  std::set<std::string> machines;
+  for (const auto& one : hosts.all) {
+    if ((one.name != options.host && one.id != options.host) ||
+        (!options.has_no_share && one.share != own_instance_name()))
+      continue;
+    out[one.share] = options.host;
+    machines.insert(one.machine);
+  }
+  if (out.empty() && !options.has_no_share) out[own_instance_name()] = options.host;  // perhaps a former member
+  if (out.empty()) {
+    return fail(Errc::kNotFound, fmt::format("no share that answers has a member called {}; for a former one, add {}",
+                                             printable(options.host), instance_options()));
+  }
+  if (out.size() > 1 && (!is_theft || machines.size() > 1 || machines.contains(""))) {
+    std::vector<std::string> choices;
+    for (const auto& [share, host] : out) choices.push_back("--share " + share);
+    return fail(Errc::kInvalid,
+                fmt::format("several shares have a host called {}{}; add {}", printable(options.host),
+                            is_theft ? ", which may be different machines" : "", fmt::join(choices, " or ")));
+  }
+  for (const auto& one : hosts.all) {
+    if (is_theft && machines.size() == 1 && !one.machine.empty() && machines.contains(one.machine) && !one.is_shut_out)
+      out.try_emplace(one.share, one.id);
+  }
+  return out;
+}
+
+/// Names the shares in which that machine may still be a member. Returns whether there are any.
+bool tell_of_other_shares(const ShutOutOptions& options, const OtherHosts& hosts,
+                          const std::map<std::string, std::string>& done) {
+  const auto* command = options.reason == ShutOutOptions::Reason::kStolen ? "leave --stolen" : "remove-host";
+  std::set<std::string> machines;
+  for (const auto& one : hosts.all) {
+    if (done.contains(one.share) && (one.name == options.host || one.id == options.host)) machines.insert(one.machine);
+  }
+  bool has_any = false;
+  for (const auto& one : hosts.all) {
+    const bool is_same = !one.machine.empty() && machines.contains(one.machine);
+    const bool may_be_same = one.name == options.host && (one.machine.empty() || machines.contains(""));
+    if (done.contains(one.share) || one.is_shut_out || (!is_same && !may_be_same)) continue;
+    complain(fmt::format("{0} is still in the share {1}. To shut it out there too, run: kinfs {2} {3} --share {1}",
+                         is_same ? "the same machine" : "a host with that name, perhaps the same machine,", one.share,
+                         command, pasteable(one.name)));
+    has_any = true;
+  }
+  for (const auto& share : hosts.unasked) {
+    if (!done.contains(share))
+      complain(fmt::format(
+          "the share {0} does not answer, so it is not known whether {1} is in it; see `kinfs status --share {0}`",
+          share, printable(options.host)));
+    has_any |= !done.contains(share);
+  }
+  return has_any;
+}
+
 }  // namespace
 
-int shut_out(const std::string& socket, const std::string& host) {
+int shut_out(const ShutOutOptions& options) {
+  if (!instance_at(socket_path_of(options.socket)) && !options.has_no_share) return shut_out_of_share(options);
+  if (!options.socket.empty() || instances().size() < 2) return shut_out_of_share(options);
+  const auto hosts = hosts_of_all_shares();
+  const auto shares = shares_of_host(options, hosts);
+  if (!shares)
+    return shares.error().code == Errc::kInvalid ? wrong_usage(shares.error().text) : give_up(shares.error());
+  int code = kExitDone;
+  for (const auto& [share, host] : *shares) {
+    const InstanceScope scope(share);
+    fmt::print("In the share {}:\n", share);
+    (void)std::fflush(stdout);
+    code = std::max(code, shut_out_of_share({"", host, options.reason, options.force}));
+  }
+  const bool may_be_left = tell_of_other_shares(options, hosts, *shares);
+  return may_be_left && options.reason == ShutOutOptions::Reason::kStolen ? std::max<int>(code, kExitAttention) : code;
+}
+
+int shut_out_of_share(const ShutOutOptions& options) {
   constexpr std::int64_t kConfirmMs = 15'000;
+  const auto socket = socket_path_of(options.socket);
+  const auto& host = options.host;
+  const bool is_theft = options.reason == ShutOutOptions::Reason::kStolen;
   auto session = Session::open(socket);
   if (!session) return give_up(session.error());
   auto status = session->status();
   if (!status) return give_up(status.error());
   const auto before = *status;
+  if (!is_theft && !options.force && host != before.node.name && is_near_host(before, host)) {
+    return give_up({Errc::kRefused,
+                    fmt::format("{0} is a near host, and may have the only copy of some files. Run `kinfs leave` there "
+                                "first, which hands them over, and then this command; or add --force",
+                                printable(host))});
+  }
   const auto banned = session->change_member({host, cluster::ChangeMemberRequest::Change::kBan, false, 1, ""});
   if (!banned) return give_up(banned.error());
   std::optional<Status::Stolen> stolen;
@@ -77,8 +182,8 @@ int shut_out(const std::string& socket, const std::string& host) {
     return !stolen || !may_confirm_soon(*status, *stolen);
   });
   if (!status) return give_up(status.error());
-  if (!stolen) return give_up({Errc::kInternal, "kinfsd does not list that host as stolen; run this again"});
-  const int code = report_theft(*status, *stolen);
+  if (!stolen) return give_up({Errc::kInternal, "kinfsd does not list that host as shut out; run this again"});
+  const int code = report_ban(*status, *stolen, is_theft, is_near_host(before, host));
   if (const auto loss = loss_words(socket, stolen->name, /*is_gone=*/true); !loss.empty()) complain(loss);
   if (before.cluster.by_invitation && is_only_server(before, host)) print_steps_to_new_server(before);
   tell_of_daily_backup(before, host);

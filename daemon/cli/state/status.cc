@@ -12,6 +12,7 @@
 #include "daemon/cli/common/instances.h"
 #include "daemon/cli/common/lost_files.h"
 #include "daemon/cli/common/mounts.h"
+#include "daemon/cli/common/other_shares.h"
 #include "daemon/cli/common/session.h"
 #include "daemon/cli/common/volume_lookup.h"
 #include "daemon/cli/state/pattern_notices.h"
@@ -41,14 +42,35 @@ Result<Status> whole_status(const StatusOptions& options, const StatusOfFiles& a
   add_history_notices(*s);
   add_pattern_notices(*s, socket);
   add_files(*s, *session, socket);
-  s->instances = socket == usual_socket() ? status_of_instances() : std::vector<Status::Instance>();
-  for (auto& one : *s->instances) one.is_shown = one.socket == socket;
+  s->instances.emplace();
+  if (socket == usual_socket() && options.socket.empty()) add_other_shares(*s, socket, options.covers_shares);
   return s;
+}
+
+Result<void> dismiss_all_alarms(const StatusOptions& options) {
+  std::vector<std::string> sockets{socket_path_of(options.socket)};
+  for (const auto& one : options.covers_shares ? instances() : std::vector<Instance>()) sockets.push_back(one.socket);
+  for (const auto& socket : sockets) {
+    for (const auto& mount : mounted_through(socket)) {
+      // A mount that is closed to this user raises no alarm.
+      if (auto done = ::access(mount.c_str(), R_OK) == 0 ? dismiss_alarms(mount) : Result<void>(); !done) return done;
+    }
+  }
+  return {};
 }
 
 }  // namespace
 
 int status(const StatusOptions& options, const StatusOfFiles& add_files) {
+  // A machine may have no default share. The first one that this user can ask is then shown in full.
+  std::optional<InstanceScope> first;
+  for (const auto& one :
+       options.covers_shares && !instance_at(usual_socket()) ? instances() : std::vector<Instance>()) {
+    first.emplace(one.name);
+    if (Session::open_as_user("").and_then([](Session open) { return open.status(); })) break;
+  }
+  if (const auto done = options.dismisses_alarms ? dismiss_all_alarms(options) : Result<void>(); !done)
+    return give_up(done.error());
   for (const auto& [is_asked, command] :
        {std::pair(options.dismisses_forks, "dismiss-forks"), std::pair(options.dismisses_clones, "dismiss-clones")}) {
     if (!is_asked) continue;
@@ -59,7 +81,7 @@ int status(const StatusOptions& options, const StatusOfFiles& add_files) {
   if (options.watch)
     return watch_status([&] { return whole_status(options, add_files); }, options.json, options.verbose);
   const auto s = whole_status(options, add_files);
-  if (!s && !options.json && socket_path_of(options.socket) == usual_socket())
+  if (!s && !options.json && options.socket.empty() && socket_path_of("") == usual_socket() && instances().size() > 1)
     print_instances(stdout, status_of_instances());
   if (!s) return give_up(s.error());
   if (options.json) {

@@ -15,6 +15,7 @@ struct StatusOptions {
   bool json = false;
   bool verbose = false;
   bool watch = false;  // see status_watch.h
+  bool covers_shares = false;  // see means_all_instances()
   bool dismisses_alarms = false;
   bool dismisses_forks = false;
   bool dismisses_clones = false;

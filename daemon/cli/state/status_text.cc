@@ -345,11 +345,12 @@ void print_disk_warnings(std::FILE* out, const Status::Disk& disk) {
 }  // namespace
 
 void print_instances(std::FILE* out, const std::vector<Status::Instance>& all) {
-  const char* title = "instances";
+  const char* title = "shares";
   for (const auto& one : all) {
     const auto mounts = fmt::format("{}", fmt::join(one.mounts, ", "));
     fmt::print(out, "{:<18}{}{}: {}, {}\n", std::exchange(title, ""), one.name, one.is_shown ? " (shown here)" : "",
                name_of(one.state), mounts.empty() ? "not mounted" : "at " + printable(mounts));
+    if (one.headline && all.size() > 1) fmt::print(out, "{:<20}{}\n", "", *one.headline);
   }
 }
 

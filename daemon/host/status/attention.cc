@@ -75,7 +75,7 @@ void add_own_problems(const cluster::Node& node, bool saves_fail, Status& s) {
   if (node.journal_waits())
     s.add_own(kUnsentChanges, "has changes that have not reached " + s.server_words(), way_out_of_unsent(node, s));
   if (s.withheld != 0)
-    s.add_own(kWithheldChanges, "keeps changes of a stolen host",
+    s.add_own(kWithheldChanges, "keeps changes of a removed or stolen host",
               "check them, then `kinfs accept` or undo them; see `Laptops that meet` in kinfs(7)");
   if (node.is_sealed()) s.add_own(kFailedWrites, "takes no writes", "let `kinfs replace-disk` finish, or end it");
   if (s.disk.full) s.add_own(kDiskFull, "has a full disk", way_out_of_full_disk(node, node.self()));
@@ -100,7 +100,7 @@ void add_node_problems(const cluster::Node& node, bool saves_fail, Status& statu
   for (const auto& stolen : status.stolen) {
     for (const auto& host : stolen.not_heard)
       out.push_back(
-          problem_of(kBanUnheard, host, fmt::format("has not heard that {} is stolen", stolen.name), kBringItBack));
+          problem_of(kBanUnheard, host, fmt::format("has not heard that {} is shut out", stolen.name), kBringItBack));
     for (const auto& host : stolen.older_release)
       out.push_back(
           problem_of(kBanUnenforced, host, fmt::format("needs an update to shut {} out", stolen.name), kUpgradeIt));

@@ -90,6 +90,14 @@ function volumesCard(volumes) {
     conflicts > 0 && h('a.pill.warn', {href: '#conflicts'}, count(conflicts, 'conflict'))))));
 }
 
+function sharesCard(shares) {
+  const tones = {safe: 'good', unknown: 'plain'};
+  return card('Shares', 'of this machine', h('ul.rows', {id: 'shares'}, shares.map(share => h('li',
+    h('div.grow', h('strong', share.name), h('span.muted', share.is_shown && ' · its hosts are shown here'),
+      h('p.muted', share.headline)),
+    h(`span.pill.${tones[share.state] || 'warn'}`, share.state)))));
+}
+
 function changesCard({list, trouble}) {
   return card('Recent changes', 'by all hosts',
     h('div', trouble && h('p.banner.warn', `New changes are not shown: ${trouble}`)),
@@ -132,8 +140,8 @@ export class Overview {
     };
     return [trouble ? h('section.verdict', h('h1', 'Last known state')) : verdict(overview),
       status.notices.map(noticeBanner), h('div.board',
-        h('div', hostsCard(status), volumes.length > 1 && volumesCard(volumes), changesCard(overview.changes),
-          spaceCard(status, this.past)),
+        h('div', status.instances && sharesCard(status.instances), hostsCard(status),
+          volumes.length > 1 && volumesCard(volumes), changesCard(overview.changes), spaceCard(status, this.past)),
         h('div', this.page.copying.draw(), copiesCard(status, this.counted, !this.isCounting && countNow),
           backupCard(status), pinsCard(overview)))];
   }
