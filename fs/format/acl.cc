@@ -43,8 +43,9 @@ AclEntries group_class_of(const Rights& rights) {
   return out;
 }
 
-Bytes acl_with(AclEntries group_class, std::uint32_t mode) {
-  for (const char tag : {ACL_USER_OBJ, ACL_MASK, ACL_OTHER}) group_class[{tag, kNoId}] = 0;
+Bytes acl_with(AclEntries group_class, std::uint32_t mode, bool has_mask = true) {
+  for (const char tag : {ACL_USER_OBJ, ACL_OTHER}) group_class[{tag, kNoId}] = 0;
+  if (has_mask) group_class[{ACL_MASK, kNoId}] = 0;
   Bytes out(kHeader);
   for (const auto& [who, permissions] : group_class) {
     out += {who.first, 0, static_cast<char>(permissions), 0};
@@ -68,6 +69,8 @@ Result<Rights> rights_of(ByteView acl) {
   if (acl.size() > kHeader.size() + places->size() * kEntryBytes) out.acl = acl;
   return out;
 }
+
+Bytes acl_of_mode(std::uint32_t mode) { return acl_with(group_class_of({mode, {}}), mode, /*has_mask=*/false); }
 
 Bytes acl_of(const Rights& rights) {
   auto out = rights.acl;

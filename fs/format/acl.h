@@ -19,6 +19,8 @@ struct Rights {
 Result<Rights> rights_of(ByteView acl);
 /// Returns the ACL as programs see it.
 Bytes acl_of(const Rights& rights);
+/// Returns the ACL of three entries that says the same as `mode`.
+Bytes acl_of_mode(std::uint32_t mode);
 /// Whether some group has all permissions in `acl`, before its mask.
 bool has_full_group(ByteView acl);
 /// Returns the permissions, from 0 to 7, that everybody but the owner has.

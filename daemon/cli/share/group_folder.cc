@@ -17,7 +17,7 @@ namespace {
 
 /// A default ACL takes the place of the umask. Other users need a right to the top folder before these bits count.
 Result<void> open_to_group(const OpenPath& one, gid_t group, mode_t mode, bool is_folder) {
-  const auto inherited = fs::acl_of({0775, {}});
+  const auto inherited = fs::acl_of_mode(0775);
   if (::fchown(one.fd(), static_cast<uid_t>(-1), group) != 0 ||
       ::fchmod(one.fd(), mode | (is_folder ? S_ISGID : 0)) != 0 ||
       (is_folder && ::fsetxattr(one.fd(), fs::kDefaultAcl, inherited.data(), inherited.size(), 0) != 0))
