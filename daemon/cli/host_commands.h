@@ -65,6 +65,10 @@ inline void add_people_options(CLI::App* c, PeopleOptions& o, bool has_others) {
       ->allow_extra_args(false)
       ->delimiter(',')
       ->excludes(numbers);
+  c->add_option("--other-person", o.other_persons, "a login here that another person has on the other hosts")
+      ->allow_extra_args(false)
+      ->delimiter(',')
+      ->excludes(numbers);
 }
 
 /// `kinfs share create` has all of these.
@@ -154,12 +158,14 @@ inline void add_shares(CLI::App& app, Words& w, Run& run) {
 
 inline void add_leaving(CLI::App& app, Words& w, Run& run) {
   auto* l = app.add_subcommand("leave", "remove this host, or a lost or stolen one, from the cluster");
-  auto* lost = l->add_option("--lost", w.leave.lost, "remove the host with this name or id, which will not come back");
+  auto* lost =
+      l->add_option("--lost", w.leave.lost, "remove the host with this name or id for good; a laptop is shut out too");
   l->add_flag("--force", w.leave.force, "even if the host answers, or if this host reaches half of the hosts or fewer");
   // An empty name, as from an unset variable, must not make this host leave.
   const auto is_name = [](const std::string& name) { return std::string(name.empty() ? "name a host" : ""); };
   lost->check(is_name);
-  l->add_option("--stolen", w.leave.stolen, "shut the host with this name or id out, at once and for good")
+  l->add_option("--stolen", w.leave.stolen,
+                "shut the host with this name or id out of all shares, at once and for good")
       ->check(is_name)
       ->excludes(lost);
   l->add_flag("--drop-history", w.leave.drops_history, "even if no other host takes all of this host's history")

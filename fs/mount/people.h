@@ -41,7 +41,7 @@ struct People {
 
   /// Returns the name that a local user or group has in the cluster. An alias and its login swap their names.
   std::string name_in_cluster(const std::string& local) const;
-  /// Returns lines such as "user:anna:1000", "group:team:1001" and "alias:login:name".
+  /// Returns lines such as "user:login:1000", "group:team:1001" and "alias:login:name".
   std::string text() const;
   /// Fails with kInvalid for a line that text() does not make.
   static Result<People> parse(std::string_view text);

@@ -71,5 +71,65 @@ TEST(IdMap, AnAclIsSwappedAndSorted) {
     EXPECT_EQ(ids.shown_acl(other), other);
 }
 
+IdMap by_names(const People& people, const Accounts& local, IdMap ids = {}) {
+  ids.go_by_names(people, local);
+  return ids;
+}
+
+TEST(People, TheNumberOfANameNeverChanges) { EXPECT_EQ(hashed_number("writer"), 1287509170u); }
+
+TEST(People, TextIsReadBackAndDamageIsRefused) {
+  const People people{{{{"editor", 1000}}, {{"team", 1001}}}, {{"me", "editor"}}};
+  EXPECT_EQ(People::parse(people.text()).value(), people);
+  for (const auto* text : {"user:a", "user:a:x", "user:a:0", "user:a:1000\nuser:b:1000", "host:a:1000"})
+    EXPECT_FALSE(People::parse(text)) << text;
+}
+
+TEST(IdMapByNames, TheFirstUsersOfTwoLaptopsAreTwoPeople) {
+  const People people{{{{"editor", 1000}, {"writer", 1001}}, {{"team", 1002}}}};
+  const auto writer = by_names(people, {{{"writer", 1000}}, {{"team", 1001}}});
+  const auto intern = by_names(people, {{{"intern", 1000}}});
+  EXPECT_EQ(writer.users().stored(1000), 1001u);
+  EXPECT_EQ(writer.groups().shown(1002), 1001u);
+  EXPECT_EQ(intern.users().stored(1000), hashed_number("intern"));
+  for (const auto stored : {1000u, hashed_number("intern")})
+    EXPECT_FALSE(is_personal_number(writer.users().shown(stored)));
+  for (const auto same : {0u, 33u, 65'534u, 100'000u}) EXPECT_EQ(writer.users().shown(same), same);
+}
+
+TEST(IdMapByNames, AnAliasIsOnePersonAndPairsGoFirst) {
+  const People people{{{{"editor", 1000}}, {{"editor", 1000}}}, {{"me", "editor"}}};
+  const Accounts local{{{"editor", 1000}, {"me", 1001}}, {{"me", 1005}}};
+  const auto ids = by_names(people, local);
+  EXPECT_EQ(ids.users().shown(1000), 1001u);
+  EXPECT_EQ(ids.groups().shown(1000), 1005u);
+  EXPECT_EQ(ids.users().stored(1000), hashed_number("me"));  // another person, who has that login here
+  EXPECT_EQ(by_names(people, local, map_of({"uidmap=1000:1007"})).users().shown(1000), 1007u);
+}
+
+TEST(IdMapByNames, NoTwoNumbersBecomeOne) {
+  const std::vector<std::string> names{"a", "b", "c", "d"};
+  std::vector<std::uint32_t> numbers{1000, 1001, 1002, 1003, 1004};
+  for (const auto& name : names) numbers.push_back(hashed_number(name));
+  // Each name is absent, or has one of four numbers: once in the cluster, and once here.
+  const auto accounts = [&](unsigned choice) {
+    Accounts out;
+    for (const auto& name : names) {
+      if (choice % 5 != 0) Accounts::add(out.users, name, 999 + choice % 5);
+      choice /= 5;
+    }
+    return out;
+  };
+  for (unsigned bound = 0; bound < 625; bound += 7) {
+    for (unsigned local = 0; local < 625; ++local) {
+      const auto ids = by_names({accounts(bound)}, accounts(local));
+      for (const auto number : numbers) {
+        ASSERT_EQ(ids.users().stored(ids.users().shown(number)), number) << bound << " " << local;
+        ASSERT_EQ(ids.users().shown(ids.users().stored(number)), number) << bound << " " << local;
+      }
+    }
+  }
+}
+
 }  // namespace
 }  // namespace kinfs::fs

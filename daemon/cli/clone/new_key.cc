@@ -13,6 +13,7 @@
 #include "daemon/cli/clone/own_items.h"
 #include "daemon/cli/common/fstab.h"
 #include "daemon/cli/common/instances.h"
+#include "daemon/cli/people/people.h"
 #include "daemon/cli/setup/admission.h"
 #include "daemon/cli/setup/host_config.h"
 #include "daemon/cli/setup/new_host.h"
@@ -217,11 +218,12 @@ int Rekeying::finish() const {
   if (!code) return unfinished(give_up(code.error()));
   if (const auto started = start(*next); !started) return unfinished(give_up(started.error()));
   if (!mount_again(",host=" + next->name)) return unfinished(kExitRefused);
+  tell_of_own_accounts(absolute_path(old_.socket));
   ::unlink(next_file().c_str());
   if (const auto synced = sync_folder_of(next_file()); !synced) return unfinished(give_up(synced.error()));
   fmt::print(
       "this machine is {} now, with its own key; `kinfs sync` waits until its changes have arrived.\n"
-      "The former key stays a member, for the other machine. If there is none, run: kinfs leave --lost {}\n",
+      "The former key stays a member, for the other machine. If there is none, run after that: kinfs leave --lost {}\n",
       next->name, id_in_hex(next->former_id));
   if (!fstab_directories(absolute_path(old_.socket)).empty())
     complain(

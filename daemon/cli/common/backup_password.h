@@ -16,6 +16,7 @@ inline constexpr std::size_t kMadeUpPasswordDigits = 40;
 inline constexpr const char* kPasswordEnding = ".password";
 inline constexpr const char* kKeptEnding = ".kept";    // exists if the user has the password
 inline constexpr const char* kKnownEnding = ".known";  // lists the repositories that have existed
+inline constexpr const char* kDailyEnding = ".repository";  // names the one of the daily backup
 inline constexpr const char* kVariablesEnding = ".env";
 
 /// Returns the stem of this user's files for the host at `socket`, an absolute path.

@@ -28,7 +28,9 @@ std::pair<std::string, std::string> there_and_here(const std::string& pair) {
 }
 
 /// Fails with kInvalid for a name that no other host has.
-Result<void> add_aliases(const PeopleOptions& options, const WhoIsWho& who, fs::People& people) {
+Result<void> add_aliases(const PeopleOptions& options, const WhoIsWho& who, const std::string& host,
+                         fs::People& people) {
+  for (const auto& login : options.other_persons) people.aliases[login] = fmt::format("{}@{}", login, host);
   for (const auto& pair : options.same_persons) {
     const auto [there, here] = there_and_here(pair);
     std::erase_if(people.aliases,
@@ -52,6 +54,15 @@ fs::Accounts stored_accounts(const fs::IdMap& ids) {
   for (const auto& [name, number] : local.users) fs::Accounts::add(out.users, name, ids.users().stored(number));
   for (const auto& [name, number] : local.groups) fs::Accounts::add(out.groups, name, ids.groups().stored(number));
   return out;
+}
+
+/// Takes and returns numbers as text. Without a group of the user's name, it guesses a number that no other name has.
+std::string private_group_of(const std::string& user, const fs::Accounts& accounts) {
+  const auto has_number = [&user](const auto& one) { return std::to_string(one.second) == user; };
+  const auto found = std::ranges::find_if(accounts.users, has_number);
+  if (found != accounts.users.end() && accounts.groups.contains(found->first))
+    return std::to_string(accounts.groups.at(found->first));
+  return std::ranges::any_of(accounts.groups, has_number) ? std::to_string(fs::hashed_number(user)) : user;
 }
 
 /// The inviter has written the row a moment ago, and a laptop may not have sent it yet.
@@ -89,12 +100,12 @@ Result<std::optional<fs::People>> people_of_guest(Session& session, const std::s
   const auto status = session.status();
   auto known = status ? awaited_register(session) : tl::unexpected(status.error());
   if (!known) return pass(std::move(known));
-  if (known->keeps_numbers && options.same_persons.empty()) return std::nullopt;
+  if (known->keeps_numbers && !options.names_persons()) return std::nullopt;
   const WhoIsWho who(*known, status->node.id);
   // An interrupted run may have the answers already.
   auto people = fs::kept_people(socket).value_or(std::nullopt).value_or(fs::People());
   people.bound = known->bound;
-  if (auto added = add_aliases(options, who, people); !added) return pass(std::move(added));
+  if (auto added = add_aliases(options, who, status->node.name, people); !added) return pass(std::move(added));
   const bool asks = ::isatty(STDIN_FILENO) != 0 && ::isatty(STDERR_FILENO) != 0;
   (void)std::fflush(stdout);
   for (const auto& [here, there] : asks ? who.unclear(people) : std::map<std::string, std::string>()) {
@@ -136,50 +147,53 @@ int switch_to_numbers(Session& session, const std::string& socket) {
 
 Result<void> check_same_persons(const PeopleOptions& options) {
   const auto local = fs::Accounts::of_this_machine().users;
-  for (const auto& pair : options.same_persons) {
-    const auto [there, here] = there_and_here(pair);
-    if (!there.empty() && local.contains(here)) continue;
+  const auto refuse = [&local](const std::string& words) {
     std::vector<std::string> logins;
     for (const auto& [name, number] : local) logins.push_back(name);
-    return fail(
-        Errc::kInvalid,
-        printable(fmt::format("--same-person {}: write THERE:HERE, the login on the other hosts and then the one on "
-                              "this machine, which has: {}",
-                              pair, logins.empty() ? "none" : fmt::format("{}", fmt::join(logins, ", ")))));
+    return fail(Errc::kInvalid,
+                printable(fmt::format("{} on this machine, which has: {}", words,
+                                      logins.empty() ? "none" : fmt::format("{}", fmt::join(logins, ", ")))));
+  };
+  for (const auto& pair : options.same_persons) {
+    if (const auto [there, here] = there_and_here(pair); there.empty() || !local.contains(here))
+      return refuse(
+          fmt::format("--same-person {}: write THERE:HERE, the login on the other hosts and then the one", pair));
+  }
+  for (const auto& login : options.other_persons) {
+    if (!local.contains(login)) return refuse(fmt::format("--other-person {}: name a login", login));
   }
   return {};
 }
 
-std::vector<std::string> with_private_groups(std::vector<std::string> id_options) {
-  if (std::ranges::any_of(id_options, [](const std::string& one) { return one.starts_with("gidmap="); }))
-    return id_options;
+Result<void> add_private_groups(const std::string& socket, std::vector<std::string>* id_options) {
+  const auto has = [id_options](const char* kind) {
+    return std::ranges::any_of(*id_options, [kind](const std::string& one) { return one.starts_with(kind); });
+  };
+  if (!has("uidmap=") || has("gidmap=")) return {};
+  const auto known = Session::open(socket).and_then([](Session open) { return awaited_register(open); });
+  if (!known) return tl::unexpected(known.error());
   const auto local = fs::Accounts::of_this_machine();
   fs::IdMap trial;
-  for (const auto& option : std::vector(id_options)) {
+  for (const auto& option : std::vector(*id_options)) {
     if (!option.starts_with("uidmap=")) continue;
-    auto [stored, here] = there_and_here(option.substr(option.find('=') + 1));
-    for (const auto& [name, number] : local.users) {
-      if (std::to_string(number) != here || !local.groups.contains(name)) continue;
-      here = std::to_string(local.groups.at(name));
-      break;
-    }
-    auto groups = fmt::format("gidmap={}:{}", stored, here);
-    if (trial.take_option(groups)) id_options.push_back(std::move(groups));
+    const auto [stored, here] = there_and_here(option.substr(option.find('=') + 1));
+    auto groups = fmt::format("gidmap={}:{}", private_group_of(stored, known->bound), private_group_of(here, local));
+    if (trial.take_option(groups)) id_options->push_back(std::move(groups));
   }
-  return id_options;
+  return {};
 }
 
 Result<void> set_up_people(const std::string& socket, const PeopleOptions& options, bool is_first) {
   auto session = Session::open(socket);
   if (!session) return pass(std::move(session));
   Result<std::optional<fs::People>> people = std::nullopt;
-  if (is_first && options.goes_by_names) {
+  if (is_first && (options.goes_by_names || options.keeps_numbers)) {
     auto known = read_register(*session);
     if (!known) return pass(std::move(known));
     known->bind(fs::Accounts::of_this_machine());
-    people = write_bindings(*session, *known).map([&] { return std::optional(fs::People{known->bound}); });
-  } else if (is_first && options.keeps_numbers) {
-    people = write_bindings(*session, {.keeps_numbers = true}).map([] { return std::optional<fs::People>(); });
+    known->keeps_numbers = options.keeps_numbers;
+    if (auto written = write_bindings(*session, *known); !written) return written;
+    if (options.goes_by_names) people = fs::People{known->bound};
   } else if (options.goes_by_names) {
     people = people_of_guest(*session, socket, options);
   }
@@ -196,12 +210,24 @@ Result<void> set_up_people(const std::string& socket, const PeopleOptions& optio
 
 Result<void> bind_for_guest(Session& session, const std::string& socket) {
   auto people = fs::kept_people(socket);
-  if (!people || *people) return people.map([](const auto&) {});
+  if (!people) return pass(std::move(people));
+  if (*people) return register_host(session, socket, *people);  // with the accounts that were made since
   auto known = read_register(session);
   const auto ids = fs::ids_of_mount(socket, fs::kHomeName, options_of_home(socket));
   if (!known || !ids) return tl::unexpected(known ? ids.error() : known.error());
-  if (known->keeps_numbers || (!known->bind(stored_accounts(*ids)) && known->exists)) return {};
+  if (!known->keeps_numbers)
+    complain(
+        fmt::format("note: this host goes by user numbers, and a new one by names. Accounts that you make later "
+                    "match only after a switch; see `{} people`",
+                    kinfs_command(socket)));
+  if (!known->bind(stored_accounts(*ids)) && known->exists) return {};
   return write_bindings(session, *known).and_then([&] { return register_host(session, socket, std::nullopt); });
+}
+
+void tell_of_own_accounts(const std::string& socket) {
+  auto session = Session::open(socket);
+  const auto people = fs::kept_people(socket);
+  if (session && people) register_or_complain(*session, socket, *people);
 }
 
 void tell_of_missing_accounts(const std::string& socket, const std::string& directory) {
@@ -233,34 +259,38 @@ int people(const std::string& socket_option, const PeopleOptions& options) {
   if (options.keeps_numbers) return switch_to_numbers(*session, socket);
   auto known = read_register(*session);
   if (!known) return give_up(known.error());
+  const auto kinfs = kinfs_command(socket);
+  // Bindings are for good, and the user of a laptop may have the number of another person.
+  if (!known->exists && status->node.roaming) {
+    return give_up({Errc::kRefused,
+                    "all hosts go by numbers, and the server's accounts say whose files have which "
+                    "number; so run `kinfs people` there first"});
+  }
   const auto read = fs::kept_people(socket);
   if (!read && !options.goes_by_names) return give_up(read.error());
   const auto kept = read.value_or(std::nullopt);
-  const auto mount_options = options_of_home(socket);
-  const auto now = fs::ids_of_mount(socket, fs::kHomeName, mount_options).value_or(fs::IdMap());
+  const auto now = fs::ids_of_mount(socket, fs::kHomeName, options_of_home(socket)).value_or(fs::IdMap());
   const bool has_pairs = now.users().has_pairs() || now.groups().has_pairs();
   auto next = kept.value_or(fs::People());
-  if (const auto added = add_aliases(options, {*known, status->node.id}, next); !added)
+  if (const auto added = add_aliases(options, {*known, status->node.id}, status->node.name, next); !added)
     return wrong_usage(added.error().text);
   auto own = read && !kept ? stored_accounts(now) : fs::Accounts();
   for (const auto& [here, there] : next.aliases) own.users.erase(here), own.groups.erase(here);
-  const bool has_bound = known->bind(own) || !known->exists || std::exchange(known->keeps_numbers, false);
+  const bool ends_numbers = !status->node.roaming && std::exchange(known->keeps_numbers, false);
+  const bool has_bound = known->bind(own) || !known->exists || ends_numbers;
   next.bound = known->bound;
   const WhoIsWho who(*known, status->node.id);
-  const auto kinfs = kinfs_command(socket);
-  if (!options.goes_by_names && !(kept && !options.same_persons.empty())) {
+  if (!options.goes_by_names && !(kept && options.names_persons())) {
     if (kept && !has_pairs) who.print_matches(*kept, kinfs, /*suggests=*/true), who.print_strangers(now);
     if (kept && !has_pairs && next == *kept) return kExitDone;
     fmt::print("{}\n", kept && !has_pairs ? "Other hosts have told of further accounts. With these:"
                                           : "This host goes by numbers. If it went by names:");
     if (!print_changes(who, now, next, /*is_done=*/false)) fmt::print("  no file would get another owner or group\n");
     if (!kept) who.print_unclear(next, kinfs);
-    fmt::print("To switch, run `{} people --by-name{}{}`.\n", kinfs,
-               options.same_persons.empty() ? "" : " --same-person ",
-               printable(fmt::format("{}", fmt::join(options.same_persons, ","))));
+    fmt::print("To switch, run `{} people --by-name`{}.\n", kinfs,
+               options.names_persons() ? " with these options" : "");
     return kExitDone;
   }
-  known->keeps_numbers = false;
   const auto done = (has_bound ? write_bindings(*session, *known) : Result<void>()).and_then([&] {
     return keep_people(socket, next);
   });

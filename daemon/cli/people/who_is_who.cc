@@ -87,12 +87,15 @@ std::vector<std::string> WhoIsWho::changes(const fs::IdMap& now, const fs::IdMap
 void WhoIsWho::print_matches(const fs::People& people, const std::string& kinfs, bool suggests) const {
   fmt::print("files belong to people by their login names{}\n",
              logins().empty() ? "; this machine has no such login yet" : ":");
+  bool has_equal_login = false;
   for (const auto& login : logins()) {
     const auto name = people.name_in_cluster(login);
     const bool is_known = !known_.hosts_of(name, /*is_group=*/false, self_).empty();
+    has_equal_login |= is_known && name == login;
     fmt::print("  {} here {}\n", printable(login),
                is_known ? "is " + printable(with_hosts(name)) : "has no login on another host so far");
   }
+  if (has_equal_login) fmt::print("if that is wrong, run: {} people --other-person LOGIN\n", kinfs);
   if (suggests) print_unclear(people, kinfs);
 }
 

@@ -24,6 +24,7 @@
 #include "daemon/cli/setup/importing.h"
 #include "daemon/cli/setup/mounting.h"
 #include "daemon/join/key_file.h"
+#include "fs/mount/kept_ids.h"
 #include "storage/base/user_paths.h"
 #include "storage/base/whole_file.h"
 #include "storage/disk/data_directory.h"
@@ -100,12 +101,10 @@ Result<NewHost> NewHost::look(const SetUpOptions& options) {
     if (!path->empty()) *path = absolute_path(*path);
   }
   auto& people = host.options_.people;
-  if (auto good = check_same_persons(people); !good) return pass(std::move(good));
   const auto is_pair = [](const std::string& option) { return option.find("map=") != std::string::npos; };
   people.goes_by_names = !people.keeps_numbers && std::ranges::none_of(options.id_options, is_pair);
-  if (!people.goes_by_names && !people.same_persons.empty())
-    return fail(Errc::kInvalid, "--same-person goes by names, and a uidmap or gidmap by numbers; choose one of them");
-  host.options_.id_options = with_private_groups(options.id_options);
+  if (!people.goes_by_names && people.names_persons())
+    return fail(Errc::kInvalid, "--same-person and --other-person go by names, so they exclude a uidmap or a gidmap");
   host.config_ = default_config();
   auto text = read_whole_file(host.file_, kMaxConfigBytes);
   if (!text && text.error().code != Errc::kNotFound) return pass(std::move(text));
@@ -365,6 +364,11 @@ Result<void> NewHost::start(const std::function<Result<void>()>& meet) const {
     if (auto allowed = launcher_.use_data_dir(config_.data_dir); !allowed) return allowed;
   }
   if (auto started = launcher_.start(config_, is_resumed_); !started) return started;
+  // If the setup stops before it knows who is who, a mount must not go by numbers.
+  if (const auto socket = absolute_path(config_.socket);
+      is_new() && options_.people.goes_by_names && fs::kept_people(socket) == std::nullopt) {
+    if (auto kept = keep_people(socket, fs::People()); !kept) return kept;
+  }
   const auto defer_blocks = [this](const char* defers) {
     (void)Session::open(config_.socket).and_then([&](Session open) { return open.admin("defer-blocks", {defers}); });
   };
@@ -384,12 +388,18 @@ Result<void> NewHost::start(const std::function<Result<void>()>& meet) const {
   return evicted;
 }
 
+/// The mark of `kinfs replace-disk` has a path in it.
+bool NewHost::is_new() const {
+  return path_exists(launcher_.unfinished_mark()) && read_small(launcher_.unfinished_mark()).empty();
+}
+
 int NewHost::finish() {
-  // The mark of `kinfs replace-disk` has a path in it.
-  const bool is_new = path_exists(launcher_.unfinished_mark()) && read_small(launcher_.unfinished_mark()).empty();
+  const bool is_new = this->is_new();
   const auto socket = absolute_path(config_.socket);
   if (auto met = is_new ? set_up_people(socket, options_.people, config_.members.empty()) : Result<void>(); !met)
     return give_up(met.error());
+  if (auto added = config_.members.empty() ? Result<void>() : add_private_groups(socket, &options_.id_options); !added)
+    return give_up(added.error());
   if (const auto code = agree_on_import(); code != kExitDone) return code;
   if (const auto code = mount(); code != kExitDone) {
     if (is_importing()) complain("the files that are not imported yet are in " + printable(originals()));

@@ -106,6 +106,8 @@ class NewHost {
   std::string planned_text() const;
   Result<Config> planned() const;
   std::string founding_mark() const;
+  /// Whether init or join has begun to set this host up, and has not ended.
+  bool is_new() const;
 
   std::string file_;
   Launcher launcher_;

@@ -6,8 +6,10 @@
 #include <algorithm>
 
 #include "daemon/base/disk_note.h"
+#include "daemon/cli/common/backup_password.h"
 #include "daemon/cli/common/conflict_search.h"
 #include "daemon/cli/common/copy_counts.h"
+#include "daemon/cli/common/instances.h"
 #include "daemon/cli/common/mounts.h"
 #include "daemon/cli/common/terminal.h"
 #include "daemon/cli/common/user_mounts.h"
@@ -135,6 +137,9 @@ Result<void> take_setup_off(const Launcher& launcher, const Config& config, bool
   forget_id_maps(config.socket);
   if (auto done = keep_people(config.socket, std::nullopt); !done) return done;
   if (auto done = launcher.forget(); !done) return done;
+  ::unlink((backup_stem(absolute_path(config.socket)) + kDailyEnding).c_str());
+  // An image may be made of this machine now.
+  if (instance_at(config.socket) && instances().size() == 1) ::unlink(machine_tag_file().c_str());
   const auto data = absolute_path(config.data_dir);
   const auto suffix = unused_suffix(data, config.key_file, launcher.file());
   auto kept = set_data_aside(launcher, data, suffix);

@@ -8,6 +8,7 @@
 #include "daemon/cli/common/instances.h"
 #include "daemon/cli/common/other_shares.h"
 #include "daemon/cli/common/terminal.h"
+#include "daemon/cli/people/people.h"
 #include "daemon/cli/setup/leave.h"
 #include "daemon/cli/setup/only_server.h"
 #include "daemon/cli/setup/reset.h"
@@ -41,6 +42,7 @@ Error refusal_for_server(const Status& status) {
 }  // namespace
 
 int set_up_share(SetUpOptions& host, const ShareOptions& options, const std::function<int()>& set_up) {
+  if (const auto good = check_same_persons(host.people); !good) return wrong_usage(good.error().text);
   const auto group = options.group.empty() ? Result<gid_t>() : group_for_share(options.group);
   if (!group) return wrong_usage(group.error().text);
   const auto directory = absolute_path(host.mount);  // an import may rename the working directory
