@@ -476,8 +476,8 @@ int use_instance(const CLI::App& command, Words& w) {
   };
   const bool makes_share = command.get_name() == "share" && command.got_subcommand("create");
   const bool changes_host =
-      is_among({"leave", "reset", "replace-disk", "new-key", "upgrade"}) && w.leave.stolen.empty();
-  w.covers_shares = w.status.covers_shares = w.web.covers_shares = w.leave.has_no_share = w.shut_out.has_no_share =
+      is_among({"leave", "remove-host", "reset", "replace-disk", "new-key", "upgrade"}) && w.leave.stolen.empty();
+  w.covers_shares = w.status.covers_shares = w.web.covers_shares = w.leave.has_no_share =
       means_all_instances(w.instance, w.socket) && !w.sync.path;
   auto how = changes_host ? InstanceBy::kKnownName : InstanceBy::kContext;
   if (is_among({"init", "join"}) || makes_share ||

@@ -8,8 +8,8 @@ namespace kinfs::daemon {
 struct WebOptions {
   std::string path;  // a folder in a mount; empty: the usual mount
   int port = 0;      // 0: any free one
-  /// Starts the browser, and ends when the page has asked nothing for an hour. Errors go to the desktop too.
   bool covers_shares = false;  // see means_all_instances()
+  /// Starts the browser, and ends when the page has asked nothing for an hour. Errors go to the desktop too.
   bool opens = false;
 };
 /// Prints the link on standard output, and serves until SIGINT or SIGTERM ends the process with 0.

@@ -2,6 +2,8 @@
 
 #include <fmt/format.h>
 
+#include <algorithm>
+
 #include "daemon/cli/backup/backup_files.h"
 #include "daemon/cli/common/conflict_search.h"
 #include "daemon/cli/common/instances.h"
@@ -11,17 +13,25 @@
 namespace kinfs::daemon {
 namespace {
 
-std::string folder_of_share() { return own_instance().empty() ? "" : "/share-" + own_instance(); }
+std::string folder_of_share() { return "/share-" + own_instance_name(); }
 
 std::optional<BackupFiles::Daily> own_daily() {
   return BackupFiles(absolute_path(usual_socket())).daily().value_or(std::nullopt);
 }
 
+/// Returns the share whose daily backup goes to that place.
+std::optional<std::string> share_with_repository(const std::string& given) {
+  const auto repository = checked_repository(given);
+  for (const auto& one : instances()) {
+    const InstanceScope scope(one.name);
+    if (const auto daily = own_daily(); daily && repository == daily->repository) return one.name;
+  }
+  return std::nullopt;
+}
+
 /// A share keeps the repository that it has had while it was the only one.
 std::string repository_of_share(std::string given) {
-  if (const auto daily = own_daily();
-      own_instance().empty() || (daily && checked_repository(given) == daily->repository))
-    return given;
+  if (share_with_repository(given).value_or(kDefaultInstance) == own_instance_name()) return given;
   while (given.ends_with('/')) given.pop_back();
   return given.ends_with(':') ? given + folder_of_share().substr(1) : given + folder_of_share();
 }
@@ -39,8 +49,17 @@ int confirm_first_password(const BackupOptions& options) {
 
 int backup_all_shares(const BackupOptions& options) {
   if (options.confirms) return confirm_first_password(options);
+  const auto has_daily = [](const Instance& one) {
+    const InstanceScope scope(one.name);
+    return own_daily().has_value();
+  };
+  const bool repeats = options.repository.empty() && !options.stops && std::ranges::any_of(instances(), has_daily);
   bool has_stopped = false;
-  const int code = in_each_instance([&] {
+  const int code = in_each_instance([&]() -> int {
+    if (repeats && !own_daily()) {
+      complain("it has no daily backup; `kinfs backup --daily REPOSITORY` covers all shares");
+      return kExitAttention;
+    }
     auto own = options;
     if (!own.repository.empty()) own.repository = repository_of_share(own.repository);
     const int one = backup(own, "");

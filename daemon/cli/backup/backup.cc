@@ -166,7 +166,7 @@ Result<void> BackupRun::set_up_daily() {
   }
   if (!command.empty()) command.insert(command.begin(), "/usr/bin/env");
   command.insert(command.end(), {*program, "--socket", socket_, "backup", kScheduledOption});
-  if (!own_instance().empty()) command.insert(command.end(), {"--instance", own_instance()});
+  if (!own_instance().empty()) command.insert(command.end(), {"--share", own_instance()});
   const auto host = Launcher::of_host("", socket_);
   lacks_timer_ = !host || host->first.kind() == Launcher::Kind::kBackground;
   if (lacks_timer_) {

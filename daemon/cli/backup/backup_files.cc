@@ -103,7 +103,7 @@ std::string shown_repository(const std::string& repository) {
 }
 
 BackupFiles::BackupFiles(const std::string& socket)
-    : stem_(backup_secrets_stem(socket)), daily_file_(backup_stem(socket) + ".repository") {
+    : stem_(backup_secrets_stem(socket)), daily_file_(backup_stem(socket) + kDailyEnding) {
   const bool is_of_system = ::geteuid() == 0 && socket == absolute_path(usual_socket());
   mounts_folder_ =
       is_of_system ? of_instance("/run/kinfs-backup", "@") : user_state_folder() + stem_.substr(stem_.rfind('/'));

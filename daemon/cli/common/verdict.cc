@@ -238,8 +238,9 @@ std::string last_seen_words(const Status::Host& host) {
 }
 
 Verdict verdict_on(const Status& status) {
-  const bool is_of_all =
-      status.covers_instances && std::ranges::any_of(items_of(status.instances), &Status::Instance::is_shown);
+  const auto& shares = items_of(status.instances);
+  const auto shown = std::ranges::find_if(shares, &Status::Instance::is_shown);
+  const bool is_of_all = status.covers_instances && shown != shares.end();
   auto out = is_of_all ? verdict_on_all_shares(status) : with_headline(status);
   out.headline = printable(out.headline);
   const auto& unsent = status.unsent;
@@ -250,7 +251,8 @@ Verdict verdict_on(const Status& status) {
     const bool has_way_out = one.words.find(one.way_out) != std::string::npos;
     out.problems.push_back({printable(one.words), has_way_out ? "" : printable(one.way_out)});
   }
-  for (const auto& note : notes_on(status)) out.notes.push_back(printable(note));
+  const auto where = is_of_all ? fmt::format("In the share {}: ", shown->name) : "";
+  for (const auto& note : notes_on(status)) out.notes.push_back(printable(where + note));
   return out;
 }
 

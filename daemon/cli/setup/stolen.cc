@@ -90,17 +90,22 @@ Result<std::map<std::string, std::string>> shares_of_host(const ShutOutOptions& 
     out[one.share] = options.host;
     machines.insert(one.machine);
   }
+  if (options.has_no_share && !hosts.unasked.empty()) {
+    return fail(Errc::kInvalid,
+                fmt::format("the share {} does not answer, and may have another host of that name; add {}",
+                            hosts.unasked.front(), instance_options()));
+  }
   if (out.empty() && !options.has_no_share) out[own_instance_name()] = options.host;  // perhaps a former member
   if (out.empty()) {
     return fail(Errc::kNotFound, fmt::format("no share that answers has a member called {}; for a former one, add {}",
                                              printable(options.host), instance_options()));
   }
-  if (out.size() > 1 && (!is_theft || machines.size() > 1 || machines.contains(""))) {
+  if (out.size() > 1 && (machines.size() > 1 || machines.contains(""))) {
     std::vector<std::string> choices;
     for (const auto& [share, host] : out) choices.push_back("--share " + share);
     return fail(Errc::kInvalid,
-                fmt::format("several shares have a host called {}{}; add {}", printable(options.host),
-                            is_theft ? ", which may be different machines" : "", fmt::join(choices, " or ")));
+                fmt::format("several shares have a host called {}, which may be different machines; add {}",
+                            printable(options.host), fmt::join(choices, " or ")));
   }
   for (const auto& one : hosts.all) {
     if (is_theft && machines.size() == 1 && !one.machine.empty() && machines.contains(one.machine) && !one.is_shut_out)
@@ -113,15 +118,18 @@ Result<std::map<std::string, std::string>> shares_of_host(const ShutOutOptions& 
 bool tell_of_other_shares(const ShutOutOptions& options, const OtherHosts& hosts,
                           const std::map<std::string, std::string>& done) {
   const auto* command = options.reason == ShutOutOptions::Reason::kStolen ? "leave --stolen" : "remove-host";
+  const auto is_done = [&done](const HostInShare& one) {
+    return done.contains(one.share) && (done.at(one.share) == one.name || done.at(one.share) == one.id);
+  };
   std::set<std::string> machines;
   for (const auto& one : hosts.all) {
-    if (done.contains(one.share) && (one.name == options.host || one.id == options.host)) machines.insert(one.machine);
+    if (is_done(one)) machines.insert(one.machine);
   }
   bool has_any = false;
   for (const auto& one : hosts.all) {
     const bool is_same = !one.machine.empty() && machines.contains(one.machine);
     const bool may_be_same = one.name == options.host && (one.machine.empty() || machines.contains(""));
-    if (done.contains(one.share) || one.is_shut_out || (!is_same && !may_be_same)) continue;
+    if (is_done(one) || one.is_shut_out || (!is_same && !may_be_same)) continue;
     complain(fmt::format("{0} is still in the share {1}. To shut it out there too, run: kinfs {2} {3} --share {1}",
                          is_same ? "the same machine" : "a host with that name, perhaps the same machine,", one.share,
                          command, pasteable(one.name)));
