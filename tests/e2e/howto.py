@@ -96,10 +96,11 @@ class Howto(Reader):
         self.follow("SHARE A FOLDER THAT HAS FILES")
         self.assertEqual(os.listdir(self.server.path("/srv")), ["shared"])
         for step in (self.the_first_disk_fails, self.the_data_moves, self.a_host_dies, self.a_laptop_is_stolen,
-                     lambda: self.follow("UPGRADE"), self.files_are_removed, self.night_falls, self.a_host_starts_over):
+                     self.a_laptop_is_mislaid, lambda: self.follow("UPGRADE"), self.files_are_removed,
+                     self.night_falls, self.a_host_starts_over):
             self.all_is_well()
             step()
-        # finding.py, instances.py, moving_in.py, last_copies.py, ejecting.py, one_server.py and clones.py
+        # finding.py, shares.py, moving_in.py, last_copies.py, ejecting.py, one_server.py and clones.py
         # run the others.
         self.assertEqual(set(SECTIONS) - self.followed,
                          {"WITHOUT ROOT", "HOSTS BEHIND NAT", "SHARE ONE FOLDER WITH OTHER PEOPLE",
@@ -141,6 +142,20 @@ class Howto(Reader):
         self.assertEqual([host["id"] for host in self.desktop.status()["stolen"]], [old])
         self.laptop.run("kinfs", "export", "/var/lib/kinfs/lost+found/kinfs.old-1", "/srv/old")
         self.assertEqual(described(self.laptop.path("/srv/old"), False), self.files)
+
+    def a_laptop_is_mislaid(self):
+        self.laptop.must("kinfs", "sync")
+        self.hosts.cut(self.laptop)
+        write(self.on(self.laptop, "unsent"), "work")
+        own = self.laptop.status()["node"]["id"]  # the stolen one had the same name
+        self.follow("A COLLEAGUE LEAVES", lambda line: line.replace("laptop", own))
+        self.hosts.heal(self.laptop)
+        self.assertNotEqual(self.laptop.run("kinfs", "sync").returncode, DONE)
+        self.assertFalse(os.path.exists(self.on(self.server, "unsent")))
+        self.follow("A laptop that was only mislaid")
+        self.laptop.must("kinfs", "sync")
+        self.assertEqual(read(self.on(self.server, "unsent")), b"work")
+        os.remove(self.on(self.server, "unsent"))
 
     def files_are_removed(self):
         self.server.must("mount", "-t", "tmpfs", "none", "/mnt/backup")

@@ -112,7 +112,7 @@ class SettingUp(joining.Joining):
             self.assertEqual(read(self.on(host, "file")), b"shared")
             self.assertCountEqual(os.listdir(host.path("/etc/kinfs")),
                                   ["kinfs.toml", "node.key", "node.key.disk", "mount-home", "mount-home@last",
-                                   "closed-" + hashlib.md5(SHARED.encode()).hexdigest()])
+                                   "mount-@people", "machine-tag", "closed-" + hashlib.md5(SHARED.encode()).hexdigest()])
         self.two.must("kinfs", "umount", SHARED)
         self.two.must("kinfs", "leave")
         self.two.kill("kinfsd")
@@ -123,7 +123,7 @@ class SettingUp(joining.Joining):
         self.join(self.two, self.code)
         self.two.kill("kinfsd")
         self.one.must("kinfs", "leave", "--stolen", self.two.name)
-        self.says(self.two.run("kinfs", "join", self.invite(self.one), "--mount", SHARED), REFUSED, "stolen")
+        self.says(self.two.run("kinfs", "join", self.invite(self.one), "--mount", SHARED), REFUSED, "shut out")
 
     def test_a_member_takes_no_code_of_another_cluster(self):
         self.init(self.two)

@@ -54,8 +54,8 @@ class Theft(Joining):
         for words in (["--stolen", ""], ["--lost", ""], ["--force"], ["--lost", "host2", "--stolen", "host3"]):
             self.says(server.run("kinfs", "leave", *words), USAGE)
         self.says(server.run("kinfs", "leave", "--stolen", "host3"), ATTENTION, "host3 is shut out",
-                  "host2 has not heard of the theft")
-        self.says(server.run("kinfs", "status"), ATTENTION, "- host2 has not heard that host3 is stolen")
+                  "host2 has not heard of that yet")
+        self.says(server.run("kinfs", "status"), ATTENTION, "- host2 has not heard that host3 is shut out")
         laptop.must("rm", "-rf", f"{SHARED}/work")
         self.is_refused_anew(laptop, server)  # it dials again only when its connection has ended
 
@@ -82,7 +82,7 @@ class Theft(Joining):
         self.assertEqual([h["name"] for h in away.status()["hosts"]], ["host1", "host2"])
 
         for code in codes:
-            self.says(thief.run("kinfs", "join", code), REFUSED, "withdrawn, because a host was stolen")
+            self.says(thief.run("kinfs", "join", code), REFUSED, "withdrawn, because a host was shut out")
         self.join(thief, self.invite(server), "--name", "host3")  # the laptop that replaces it
         self.settled(server, away, thief)
         self.says(thief.run("kinfs", "leave", "--stolen", "host3"), REFUSED, "is shut out already", "is a member")
@@ -219,7 +219,7 @@ class Theft(Joining):
         desktop.kill("kinfsd", "mount.kinfs")
         wait_until(lambda: [h["state"] for h in server.status()["hosts"]] == ["up", "down", "down"], 20, server.log)
         self.says(server.run("timeout", str(e2e.SLACK + 1), "kinfs", "leave", "--lost", "host3", "--force"), None,
-                  "key stays valid", "kinfs leave --stolen host3", "run: kinfs leave --lost host2 --force")
+                  "key stays valid", "kinfs remove-host host3", "run: kinfs leave --lost host2 --force")
         self.says(server.run("kinfs", "status"), ATTENTION, "run: kinfs leave --lost host2 --force")
         desktop.start()
         self.settled(server, desktop)

@@ -9,6 +9,7 @@ import shutil
 import signal
 import subprocess
 import tempfile
+import unittest
 
 import howto
 import lab as e2e
@@ -154,7 +155,7 @@ class OneHost(Upgrading):
         self.found()
         self.init(self.host, "--instance", "work", "--mount", "/srv/work")
         self.install(self.host, DATA, DATA + "-work")
-        self.says(self.shell("kinfs upgrade"), USAGE, "--instance work")
+        self.says(self.shell("kinfs upgrade"), USAGE, "--share work")
         with self.open_file(self.host, "letter"):
             self.says(self.shell("kinfs --instance work upgrade"), DONE, "mounted /srv/work again")
         self.assertEqual((self.is_old(self.host), self.is_old(self.host, DATA + "-work")), (True, False))
@@ -190,6 +191,36 @@ class OneHost(Upgrading):
         self.says(self.shell(f"kinfs upgrade; cat {SHARED}/note /srv/photos/one"), DONE, "keptcoast")
         self.assertEqual(read(host.path("/run/started")).split(), [b"/srv/photos", b"kinfs-mount.service"])
         self.says(self.shell("findmnt -no OPTIONS /srv/photos"), DONE, "noexec")
+
+
+@unittest.skipUnless(RELEASED, "only a real release has hosts that know no names")
+class TwoHosts(Upgrading):
+    COUNT = 2
+
+    def test_owners_stay_as_they_are_until_a_switch(self):
+        server, laptop = self.hosts.all
+        for host, logins in ((server, "editor writer"), (laptop, "writer editor")):
+            host.keep_etc_apart()
+            host.must("sh", "-ec", f"n=3000; for one in {logins}; do useradd -lu $n $one; n=3001; done")
+        self.init(server, "--mount", SHARED)
+        self.join(laptop, self.invite(server), "--mount", SHARED, "--roaming")
+        server.must("sh", "-ec", f"cd {SHARED}; touch f; chown editor:writer f; setfacl -m u:writer:r f")
+        laptop.must("kinfs", "sync")
+
+        def rights():
+            return [host.must("getfacl", "-p", SHARED + "/f") for host in self.hosts.all]
+        before = rights()
+        self.assertNotEqual(*before)
+        for host in self.hosts.all:
+            self.install(host)
+            host.must("kinfs", "upgrade")
+        self.assertEqual(rights(), before)
+        self.says(laptop.run("kinfs", "people", "--by-name"), REFUSED, "there first")
+        server.must("kinfs", "people", "--by-name")
+        laptop.must("kinfs", "sync")
+        self.assertEqual(rights(), before)
+        self.says(laptop.run("kinfs", "people", "--by-name"), DONE, "the files of editor on host1 belong to editor")
+        wait_until(lambda: rights() == [before[0]] * 2, 5, rights)
 
 
 if __name__ == "__main__":

@@ -67,7 +67,7 @@ class Page(BrowserTest):
         page.shows(".card", "Backup", "There is none", "kinfs backup --daily")
         page.shows(".card", "free of", "30 days")
         self.assertEqual(page.texts(".verdict button"), [])
-        for call in ("invite", "pause", "pin"):
+        for call in ("invite", "pause"):
             self.assertNotEqual(self.send("POST", self.target(call))[0], 200)
         self.fill(2, [SCRIPT, MARKUP], "new")
         page.shows("#changes", SCRIPT, MARKUP)

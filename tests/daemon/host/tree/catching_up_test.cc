@@ -94,6 +94,40 @@ TEST(CatchingUpWithABug, TheSecretIsRead) {
   EXPECT_TRUE(leaks(Story::kOpen, Absent::kWriter, PlantedBug::kOpenByQuorum));
 }
 
+/// The server, whose clock is ahead, removes a secret. A host that has missed this opens the folder, so no clock tells
+/// the order. A laptop gets the opening first.
+bool history_leaks(PlantedBug bug) {
+  constexpr auto kServer = FiveHosts::kServer, kDesktop = FiveHosts::kDesktop, kLaptop = FiveHosts::kLaptop;
+  FiveHosts all(bug);
+  auto& world = all.world;
+  const auto folder = all.make_folder(FiveHosts::kTop, "folder", 0700);
+  for (const auto* name : {"secret", "shared"}) all.did(all.mounts[kServer].save(folder, name, name, FiveHosts::kRoot));
+  all.wait(5);
+  for (const auto host : {kDesktop, kLaptop}) world.isolate(host);
+  world.set_clock(kServer, 3'600'000);
+  all.wait(8);
+  all.did(all.mounts[kServer].files().unlink(folder, "secret", FiveHosts::kRoot));
+  all.wait(2);
+  world.heal();
+  for (const auto host : {kServer, FiveHosts::kOtherLaptop, kLaptop}) world.isolate(host);  // the server has the hints
+  world.link(kLaptop, kDesktop) = world.link(kDesktop, kLaptop) = {};
+  world.run_until(world.now_us() + 100'000);  // the desktop reaches a host now, but has not caught up
+  all.did(all.mounts[kDesktop].chmod(FiveHosts::kTop, "folder", 0755, FiveHosts::kRoot));
+  for (int i = 0; i < 100; ++i) {
+    EXPECT_FALSE(all.shows(kLaptop, "secret"));
+    world.run_until(world.now_us() + 100'000);
+  }
+  world.isolate(kLaptop);
+  all.wait(8);
+  EXPECT_TRUE(all.shows(kLaptop, "shared"));
+  return !read_history(world, all.mounts[kLaptop], 1001, {"removed"}).value().empty();
+}
+
+TEST(AWitness, IsNoHostThatGotAnOpeningBeforeAnEarlierRemoval) {
+  EXPECT_FALSE(history_leaks(PlantedBug::kNone));
+  EXPECT_TRUE(history_leaks(PlantedBug::kWitnessUnchecked));
+}
+
 class AnOpening : public testing::Test, protected FiveHosts {
  protected:
   AnOpening() : FiveHosts(PlantedBug::kNone) {}

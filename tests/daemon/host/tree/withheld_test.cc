@@ -322,7 +322,7 @@ TEST_F(OpenedOnALaptop, AChownEndsTheWaitOfTheOwner) {
   EXPECT_EQ(did(server.files().setattr(folder, {.uid = kStranger}, 0, kRoot)).uid, kStranger);
 }
 
-TEST_F(OpenedOnALaptop, ALaterRemovalShowsInTheHistoryWhileItsWitnessAnswers) {
+TEST_F(OpenedOnALaptop, ALaterRemovalShowsInTheHistoryAlsoWhileTheLaptopIsAway) {
   world.heal();
   did(own.files().unlink(inner, "secret", kRoot));
   did(own.chmod(kTop, "closed", 0755, kRoot));
@@ -331,7 +331,7 @@ TEST_F(OpenedOnALaptop, ALaterRemovalShowsInTheHistoryWhileItsWitnessAnswers) {
   EXPECT_EQ(readable(kStranger), (Words{"old", "shared"}));
   world.isolate(kLaptop);
   wait(60);
-  EXPECT_EQ(readable(kStranger), Words{"old"});
+  EXPECT_EQ(readable(kStranger), (Words{"old", "shared"}));
 }
 
 TEST_F(OpenedOnALaptop, TheJournalEmptiesThoughTheDiskWasFullWhenTheFolderWent) {
