@@ -12,7 +12,7 @@ foreach(section 1 5 7 8)
   install(FILES ${pages} DESTINATION ${CMAKE_INSTALL_MANDIR}/man${section})
 endforeach()
 # The Markdown files keep their relative places, so that the links between them work.
-set(guides README.md GUIDE.md ARCHITECTURE.md CONTRIBUTING.md SECURITY.md)
+set(guides README.md GUIDE.md TEAM.md ARCHITECTURE.md CONTRIBUTING.md SECURITY.md)
 list(TRANSFORM guides PREPEND ${CMAKE_SOURCE_DIR}/)
 install(FILES ${guides} ${CMAKE_SOURCE_DIR}/LICENSE debian/copyright DESTINATION ${CMAKE_INSTALL_DATAROOTDIR}/doc/kinfs)
 file(GLOB pictures CONFIGURE_DEPENDS ${CMAKE_SOURCE_DIR}/daemon/web/*.png)
