@@ -112,7 +112,8 @@ class SettingUp(joining.Joining):
             self.assertEqual(read(self.on(host, "file")), b"shared")
             self.assertCountEqual(os.listdir(host.path("/etc/kinfs")),
                                   ["kinfs.toml", "node.key", "node.key.disk", "mount-home", "mount-home@last",
-                                   "mount-@people", "machine-tag", "closed-" + hashlib.md5(SHARED.encode()).hexdigest()])
+                                   "mount-@people", "machine-tag",
+                                   "closed-" + hashlib.md5(SHARED.encode()).hexdigest()])
         self.two.must("kinfs", "umount", SHARED)
         self.two.must("kinfs", "leave")
         self.two.kill("kinfsd")
