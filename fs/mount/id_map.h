@@ -28,8 +28,10 @@ class IdMap {
     /// sets the owner which it has seen must not take the file from its real owner.
     std::optional<std::uint32_t> stored_by_chown(std::uint32_t here) const;
     bool has_pairs() const { return has_pairs_; }
-    /// Whether the name of a local account decides what is stored for it.
-    bool goes_by_name(std::uint32_t here) const { return !has_pairs_ && stored_.contains(here); }
+    /// Whether a stored number is shown by the name of its person or group.
+    bool stands_for_name(std::uint32_t stored) const {
+      return !has_pairs_ && (here_.contains(stored) || stored >= kFirstHashedNumber);
+    }
     /// Whether no option has changed it.
     bool is_plain() const { return !has_pairs_ && !all_; }
     bool operator==(const Numbers&) const = default;

@@ -31,8 +31,7 @@ void read_accounts(const char* path, int (*next)(FILE*, Record*, char*, std::siz
 }  // namespace
 
 std::uint32_t hashed_number(std::string_view name) {
-  constexpr std::uint32_t kFirstHashed = 1U << 30;
-  return kFirstHashed + static_cast<std::uint32_t>(read_be64(bytes_view(sha256(name))) % kFirstHashed);
+  return kFirstHashedNumber + static_cast<std::uint32_t>(read_be64(bytes_view(sha256(name))) % kFirstHashedNumber);
 }
 
 bool Accounts::add(Numbers& to, const std::string& name, std::uint32_t number) {

@@ -19,6 +19,7 @@ inline constexpr const char* kGroupsFile = "/etc/group";
 
 /// Whether Debian gives this number to people, and to the groups that they make.
 inline bool is_personal_number(std::uint32_t number) { return number >= 1000 && number < 60'000; }
+inline constexpr std::uint32_t kFirstHashedNumber = 1U << 30;
 /// Returns the number of a name that is not bound. It is stored, so it may never change.
 std::uint32_t hashed_number(std::string_view name);
 

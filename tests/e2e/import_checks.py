@@ -148,7 +148,7 @@ class Owners(Moving):
             self.give(server, SHARED, 1000, name)
             self.give(laptop, HOME + "/Sync", 4321, name)
         os.chown(self.on(server, "other"), 1002, 1000)
-        self.init(server, *INIT[2:])
+        self.init(server, *INIT[2:], "--keep-numbers")  # this machine may have an account with that number
         command = f"kinfs join {self.invite(server)} --user --roaming --mount ~/Sync --import"
         self.says(self.as_user(laptop, command), REFUSED, "No uidmap or gidmap fits")
         os.chown(self.on(server, "other"), 1000, 1000)

@@ -64,7 +64,7 @@ class ThreePeople(People):
             give_accounts(host, name, login)
         self.start_cluster(server, desktop)
         self.says(laptop.run("kinfs", "join", self.invite(server), "--mount", SHARED, "--roaming"), DONE,
-                  "intern here and editor on server have the same user number, and count as two people",
+                  "intern counts as a new person. If that is the same person as editor or writer",
                   "root on each host of this share can read")
         server.must("chmod", "1777", SHARED)
         self.sync(laptop)
@@ -138,6 +138,17 @@ class TwoLogins(People):
         self.belongs(self.laptop, "writer", "me:me")
         self.is_denied(self.laptop, "me", "cat editor")
         self.says(self.laptop.run("kinfs", "people", "--same-person", "nobody:me"), USAGE, "editor, writer")
+
+    def test_a_late_pair_says_how_to_get_the_earlier_files_and_holds_in_later_shares(self):
+        self.join(self.laptop, *self.begin("me"))
+        self.does(self.laptop, "me", "umask 077; echo early > early")
+        command = self.laptop.must("kinfs", "people", "--same-person", "writer:me").splitlines()[-1]
+        self.belongs(self.laptop, "writer", "me:me")
+        self.laptop.must("sh", "-ec", command)
+        self.belongs(self.server, "early", "writer:writer")
+        self.belongs(self.server, "editor", "editor:editor")
+        self.server.must("kinfs", "share", "create", "own", "/srv/own")
+        self.assertIn("me here is writer on server", self.join(self.laptop, self.invite(self.server, "own")))
 
     def test_the_join_asks(self):
         words = self.begin("me")

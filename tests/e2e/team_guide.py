@@ -31,7 +31,7 @@ class Team(backup.Backups):
         self.laptops = dict(zip(PEOPLE, laptops))
         give_accounts(self.server, "server")
         for login, host in self.laptops.items():
-            give_accounts(host, f"{login}-laptop", login)
+            give_accounts(host, "debian", login)
         self.left, self.code = set(STEPS), ""
 
     def follow(self, section, login="editor"):
@@ -44,7 +44,7 @@ class Team(backup.Backups):
             if line.startswith("apt install"):
                 host.must("dpkg-query", "--show", *line.split()[2:])
                 continue
-            line = line.replace("LAPTOP", f"{who}-laptop").replace("USER", who).replace("CODE", self.code)
+            line = line.replace("USER", who).replace("CODE", self.code)
             line = line.replace("@server:", f"@{self.server.address}:")
             if line == "kinfs status":  # a reader takes a moment to type it
                 wait_until(lambda: run_as(host, who, line).returncode == DONE, 20, host.status)

@@ -148,7 +148,7 @@ std::optional<Error> Membership::objection(const Member& member) const {
     // Host names ignore case, and so do the names of siblings.
     if (::strcasecmp(m.name.c_str(), member.name.c_str()) == 0) {
       return Error{Errc::kExists,
-                   "there is a host " + m.name + " in this cluster already; choose another name" + if_anew};
+                   "there is a host " + m.name + " in this cluster already; choose another name with --name" + if_anew};
     }
     // Laptops in two homes may have the same private address.
     if (m.address == member.address && !ring_.placement.head().roams(m.node)) {

@@ -19,7 +19,7 @@ struct MapProposal {
     const auto before = examples.size();
     for (const auto& [pair, path] : pairs) {
       if (numbers.shown(pair.first) == pair.second) continue;
-      has_names |= numbers.goes_by_name(pair.second);
+      has_names |= numbers.stands_for_name(pair.first);
       examples += fmt::format("  {} belongs to {} {} here, and would belong to {}\n", printable(path), word,
                               pair.second, numbers.shown(pair.first));
     }

@@ -47,6 +47,18 @@ Result<void> add_aliases(const PeopleOptions& options, const WhoIsWho& who, cons
   return {};
 }
 
+/// Two logins of one person are the same in each share of a server.
+void add_aliases_of_other_shares(const WhoIsWho& who, fs::People& people) {
+  const auto names = who.known_names(/*is_group=*/false);
+  for (const auto& one : instances()) {
+    const auto other = fs::kept_people(one.socket).value_or(std::nullopt).value_or(fs::People());
+    for (const auto& [here, there] : other.aliases) {
+      if (names.contains(there) && !names.contains(here) && people.name_in_cluster(there) == there)
+        people.aliases.emplace(here, there);
+    }
+  }
+}
+
 /// Returns the accounts of this machine, each with the number that the map stores for it.
 fs::Accounts stored_accounts(const fs::IdMap& ids) {
   const auto local = fs::Accounts::of_this_machine();
@@ -94,6 +106,15 @@ void register_or_complain(Session& session, const std::string& socket, const std
     complain("note: the other hosts have not learnt the accounts of this one: " + told.error().text);
 }
 
+/// Otherwise the first status of a new laptop would speak of unsent work.
+void await_own_rows(Session& session) {
+  constexpr std::int64_t kSendMs = 3000;
+  wait_until(kSendMs, [&] {
+    const auto status = session.status();
+    return !status || !status->node.roaming || status->only_here == 0;
+  });
+}
+
 /// Returns the people of a host that joins; nullopt if it goes by numbers.
 Result<std::optional<fs::People>> people_of_guest(Session& session, const std::string& socket,
                                                   const PeopleOptions& options) {
@@ -105,6 +126,7 @@ Result<std::optional<fs::People>> people_of_guest(Session& session, const std::s
   // An interrupted run may have the answers already.
   auto people = fs::kept_people(socket).value_or(std::nullopt).value_or(fs::People());
   people.bound = known->bound;
+  add_aliases_of_other_shares(who, people);
   if (auto added = add_aliases(options, who, status->node.name, people); !added) return pass(std::move(added));
   const bool asks = ::isatty(STDIN_FILENO) != 0 && ::isatty(STDERR_FILENO) != 0;
   (void)std::fflush(stdout);
@@ -125,6 +147,22 @@ bool print_changes(const WhoIsWho& who, const fs::IdMap& now, const fs::People& 
   const auto lines = who.changes(now, after, is_done);
   for (const auto& line : lines) fmt::print("  {}\n", printable(line));
   return !lines.empty();
+}
+
+/// A login that was new to the share has stored its files under a number that now stands for nobody.
+void tell_of_earlier_files(const PeopleOptions& options, const fs::IdMap& before, const std::string& socket) {
+  const auto local = fs::Accounts::of_this_machine();
+  const auto after = fs::ids_of_mount(socket, fs::kHomeName, options_of_home(socket));
+  for (const auto& pair : after ? options.same_persons : std::vector<std::string>()) {
+    const auto login = there_and_here(pair).second;
+    const auto shown = after->users().shown(before.users().stored(local.users.at(login)));
+    if (shown != fs::hashed_number(login)) continue;
+    fmt::print("To give {} the files that this login has made until now, run as root:\n", printable(login));
+    for (const auto& directory : mounted_through(socket)) {
+      fmt::print("  chown -hR --from={0} {1} {2}; chown -hR --from=:{0} :{1} {2}\n", shown, pasteable(login),
+                 pasteable(directory));
+    }
+  }
 }
 
 /// A running mount keeps its pairs, and so do its unit and its line in fstab.
@@ -202,6 +240,7 @@ Result<void> set_up_people(const std::string& socket, const PeopleOptions& optio
   register_or_complain(*session, socket, *people);
   register_other_shares(socket);
   if (is_first) return {};
+  await_own_rows(*session);
   if (!*people)
     fmt::print("files belong to user numbers here; `{} people` shows what names would change\n", kinfs_command(socket));
   fmt::print("root on each host of this share can read and change all of its files, also the private ones\n");
@@ -299,6 +338,7 @@ int people(const std::string& socket_option, const PeopleOptions& options) {
   register_or_complain(*session, socket, next);
   fmt::print("This host goes by names. Its mounts follow within a second.\n");
   print_changes(who, now, next, /*is_done=*/true);
+  tell_of_earlier_files(options, now, socket);
   return has_pairs && !mounted_through(socket).empty() ? tell_of_pairs_left(socket) : kExitDone;
 }
 

@@ -52,14 +52,24 @@ std::string WhoIsWho::local_words(std::uint32_t number, bool is_group) const {
   return fmt::format("the number {}", number);
 }
 
-std::map<std::string, std::string> WhoIsWho::unclear(const fs::People& people) const {
+std::set<std::string> WhoIsWho::people_elsewhere(const fs::People& people) const {
+  auto out = known_names(/*is_group=*/false);
+  for (const auto& [login, number] : local_.users) out.erase(people.name_in_cluster(login));
+  return out;
+}
+
+std::vector<std::string> WhoIsWho::new_logins(const fs::People& people) const {
   const auto known = known_names(/*is_group=*/false);
-  std::set<std::string> here;
-  for (const auto& [login, number] : local_.users) here.insert(people.name_in_cluster(login));
+  auto out = logins();
+  std::erase_if(out, [&](const auto& login) { return known.contains(login) || people.aliases.contains(login); });
+  return out;
+}
+
+std::map<std::string, std::string> WhoIsWho::unclear(const fs::People& people) const {
   std::map<std::string, std::string> out;
-  for (const auto& login : logins()) {
+  for (const auto& login : new_logins(people)) {
     const auto other = name_of(local_.users.at(login), /*is_group=*/false);
-    if (!known.contains(people.name_in_cluster(login)) && !other.empty() && !here.contains(other)) out[login] = other;
+    if (people_elsewhere(people).contains(other)) out[login] = other;
   }
   return out;
 }
@@ -100,11 +110,12 @@ void WhoIsWho::print_matches(const fs::People& people, const std::string& kinfs,
 }
 
 void WhoIsWho::print_unclear(const fs::People& people, const std::string& kinfs) const {
-  for (const auto& [here, there] : unclear(people)) {
+  const auto others = people_elsewhere(people);
+  for (const auto& login : others.empty() ? std::vector<std::string>() : new_logins(people)) {
     fmt::print(
-        "{} here and {} have the same user number, and count as two people. If they are one, run:\n  {} people "
-        "--same-person {}\n",
-        printable(here), printable(with_hosts(there)), kinfs, pasteable(there + ":" + here));
+        "{} counts as a new person. If that is the same person as {}, run with that login for THERE:\n  {} people "
+        "--same-person THERE:{}\n",
+        printable(login), printable(fmt::format("{}", fmt::join(others, " or "))), kinfs, pasteable(login));
   }
 }
 

@@ -37,6 +37,10 @@ class WhoIsWho {
   void print_strangers(const fs::IdMap& ids) const;
 
  private:
+  /// Returns the people of other hosts who have no login here.
+  std::set<std::string> people_elsewhere(const fs::People& people) const;
+  /// Returns those of logins() that no other host has, and of which nobody has said who they are.
+  std::vector<std::string> new_logins(const fs::People& people) const;
   std::uint32_t number_of(const std::string& name, bool is_group) const;
   /// Returns the name of a local number, or else the number.
   std::string local_words(std::uint32_t number, bool is_group) const;
