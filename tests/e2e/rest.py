@@ -14,6 +14,7 @@ import threading
 import time
 
 import lab as e2e
+from joining import Joining
 from lab import SANITIZED, SLACK, Lab, LabTest, kinfs, must, read, wait_until, write
 
 SECONDS = e2e.number_of("--seconds", 20)
@@ -35,6 +36,10 @@ def costs(pids: list[int]) -> tuple[int, int]:
     lines = must("ss", "-tinpHO").decode().splitlines()
     own = " ".join(line for line in lines if any(f"pid={pid}," in line for pid in pids))
     return wake_ups, sum(map(int, re.findall(r" bytes_(?:sent|received):(\d+)", own)))
+
+
+def resident_mib(pids: list[int]) -> int:
+    return sum(int(re.search(rb"RssAnon:\s+(\d+)", read(f"/proc/{pid}/status"))[1]) for pid in pids) >> 10
 
 
 class Rest(LabTest):
@@ -67,11 +72,32 @@ class Rest(LabTest):
         self.assertLess(time.monotonic() - began, 1.5 * SLACK)  # a near host may show a listing for a second
 
 
+class FiveShares(Joining):
+    COUNT = 4
+
+    def test_each_costs_as_little_as_the_only_one(self) -> None:
+        pids = {}
+        for count, server, laptop in ((1, *self.hosts.all[:2]), (5, *self.hosts.all[2:])):
+            for host in (server, laptop):
+                host.must("mount", "-t", "tmpfs", "none", "/var/lib")
+            for folder in (f"/srv/share{number}" for number in range(count)):
+                server.must("kinfs", "share", "create", os.path.basename(folder), folder)
+                self.join(laptop, self.invite(server, folder), "--mount", folder, "--roaming")
+            for kind, host in (("server", server), ("laptop", laptop)):
+                pids[kind, count] = host.pids("kinfsd") + host.pids("mount.kinfs")
+        time.sleep(SETTLE_SECONDS)  # tidy: allow sleep, any question would wake the hosts
+        before = {key: costs(own)[0] for key, own in pids.items()}
+        time.sleep(SECONDS)  # tidy: allow sleep, the time of the measurement
+        for (kind, count), own in pids.items():
+            wake_ups = (costs(own)[0] - before[kind, count]) / SECONDS
+            print(f"{kind} with {count}: {wake_ups:.2f} wake-ups a second, {resident_mib(own)} MiB")
+            self.assertGreaterEqual(len(own), 2 * count)
+            if not SANITIZED:
+                self.assertLess(wake_ups, count * MOST_WAKE_UPS * (1 if SECONDS >= 60 else 1.5))
+
+
 class MemoryComesBack(LabTest):
     def test_after_work(self) -> None:
-        def resident_mib(host: list[int]) -> int:
-            return sum(int(re.search(rb"RssAnon:\s+(\d+)", read(f"/proc/{pid}/status"))[1]) for pid in host) >> 10
-
         hosts = [processes(self.lab, host) for host in self.lab.each()]
         for number in range(4000):
             write(self.path(1, f"note{number}"), os.urandom(6000))
