@@ -225,6 +225,7 @@ struct Status {
     bool is_shown = false;
     std::optional<std::string> headline;  // of its status
     std::vector<std::string> notices;
+    std::uint64_t conflicts = 0;
     bool is_good = false;  // that says that all work is safe
   };
 

@@ -181,7 +181,7 @@ void add_conflicts(CLI::App& app, Words& w, Run& run) {
   c->add_flag(
       "--json", w.walk.json,
       "one object a line: path, full_path, volume, plain, kind, stamp, siblings[{name, host, time, type, size}]");
-  c->callback([&] { run = [&] { return conflicts(w.walk); }; });
+  c->callback([&] { run = in_shares(w, [&] { return conflicts(w.walk); }); });
   auto* d = app.add_subcommand("diff", "show how the versions of a conflict differ; exit 1 when there is one");
   d->add_option("PATH", w.diff.path, "a file or folder in a mount")->required()->check(is_word);
   d->add_flag("--base", w.diff.base, "show what each version has changed since the common ancestor");
@@ -308,7 +308,7 @@ void add_pins(CLI::App& app, Words& w, Run& run) {
   auto* n = app.add_subcommand("not-here", "list the large files that this host lacks; exit 1 when there are any");
   n->add_option("PATH", w.walk.path, "a file or folder in a mount; without it, all volumes");
   n->add_flag("--json", w.walk.json, "one object a line: path, size");
-  n->callback([&] { run = [&] { return not_here(w.walk); }; });
+  n->callback([&] { run = in_shares(w, [&] { return not_here(w.walk); }); });
 }
 
 void add_traffic(CLI::App& app, Words& w, Run& run) {
@@ -478,7 +478,7 @@ int use_instance(const CLI::App& command, Words& w) {
   const bool changes_host =
       is_among({"leave", "remove-host", "reset", "replace-disk", "new-key", "upgrade"}) && w.leave.stolen.empty();
   w.covers_shares = w.status.covers_shares = w.web.covers_shares = w.leave.has_no_share =
-      means_all_instances(w.instance, w.socket) && !w.sync.path;
+      means_all_instances(w.instance, w.socket) && !w.sync.path && !w.walk.path;
   auto how = changes_host ? InstanceBy::kKnownName : InstanceBy::kContext;
   if (is_among({"init", "join"}) || makes_share ||
       !(w.reset.config + w.disk.config + w.key.config + w.upgrade.config).empty())
@@ -534,7 +534,7 @@ int main_of(int argc, char** argv) {
   try {
     app.parse(std::vector<std::string>(typed.rbegin(), typed.rend()));  // CLI11 takes them from the end
   } catch (const CLI::CallForHelp&) {
-    run = [&] { return help_as_parsed(app); };
+    return exit_code_after_output(help_as_parsed(app));
   } catch (const CLI::Success& e) {
     return app.exit(e);
   } catch (const CLI::ParseError& e) {

@@ -152,7 +152,7 @@ class Howto(Reader):
         self.hosts.heal(self.laptop)
         self.assertNotEqual(self.laptop.run("kinfs", "sync").returncode, DONE)
         self.assertFalse(os.path.exists(self.on(self.server, "unsent")))
-        self.follow("A laptop that was only mislaid")
+        self.follow("A laptop that was only mislaid", lambda line: line.replace("eject", "eject --suid"))
         self.laptop.must("kinfs", "sync")
         self.assertEqual(read(self.on(self.server, "unsent")), b"work")
         os.remove(self.on(self.server, "unsent"))

@@ -128,7 +128,7 @@ class SettingUp(joining.Joining):
 
     def test_a_member_takes_no_code_of_another_cluster(self):
         self.init(self.two)
-        self.says(self.two.run("kinfs", "join", self.code), REFUSED, "another cluster", "--instance")
+        self.says(self.two.run("kinfs", "join", self.code), REFUSED, "another cluster", "--share")
         self.assertEqual([len(host.status()["hosts"]) for host in self.hosts.all], [1, 1])
 
     def test_a_pasted_code_can_be_withdrawn(self):

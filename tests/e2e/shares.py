@@ -77,6 +77,11 @@ class Shares(backup.Backups):
         user("kinfs mount home own; kinfs mount --instance work home work")
         self.assertIn("work (shown here): safe", user("cd work; kinfs status"))
         self.assertEqual(user("cat own/f work/f"), "1\n2\n")
+        self.desktop.must("kinfs", "share", "create", "club", "/srv/club")
+        self.desktop.must("chown", "user", "/mnt")
+        self.assertIn("left to the backup of its administrator", user("kinfs backup /mnt/backup"))
+        self.desktop.must("kinfs", "share", "remove", "club", "--yes")
+        user("kinfs backup --confirm < .config/kinfs/backup.password")
         user("kinfs reset --yes --instance default")
         self.assertEqual(user("kinfs status >/dev/null; cat work/f"), "2\n")
 
@@ -113,6 +118,9 @@ class Shares(backup.Backups):
         self.says(self.laptop.run("kinfs", "sync", "/srv/home"), ATTENTION, "paused")
         self.says(self.laptop.run("sh", "-ec", "kinfs resume; kinfs sync"), DONE)
         self.assertEqual([len(os.listdir(self.desktop.path(f"/srv/{name}"))) for name in ("home", "work")], [2, 2])
+        self.says(self.laptop.run("kinfs", "status"), None, "home: 1 conflict", "work: 1 conflict")
+        self.says(self.laptop.run("kinfs", "conflicts"), ATTENTION, "/srv/home/plan", "/srv/work/plan")
+        self.says(self.laptop.run("kinfs", "leave", "--help"), DONE, "--stolen")
         self.assertEqual([(one["name"], one["conflicts"]) for one in self.overview(self.laptop)["volumes"]],
                          [("home", 1), ("work", 1)])
 

@@ -113,7 +113,7 @@ class Theft(Joining):
         (sibling,) = wait_until(lambda: set(os.listdir(self.on(laptop, "work"))) - set(FILES), 30, laptop.log)
         self.hosts.heal(server)
         wait_until(lambda: laptop.status()["withheld"] == 1, 30, laptop.log)
-        self.says(laptop.run("kinfs", "status"), ATTENTION, "came from a stolen host stay on this host alone")
+        self.says(laptop.run("kinfs", "status"), ATTENTION, "or stolen host stay on this host alone")
         self.says(laptop.run("kinfs", "accept", "--all"), ATTENTION, "work/small is not accepted", "kinfs resolve")
         self.says(laptop.run("kinfs", "nodes", "host2", "--roaming", "no"), REFUSED, "on this host alone")
         laptop.must("kinfs", "umount", SHARED)
@@ -214,7 +214,7 @@ class Theft(Joining):
 
     def test_a_lost_host_is_reported_as_stolen_later(self):
         server, desktop, laptop, _ = self.hosts.all
-        self.found(server, desktop, laptop, roaming=[laptop])
+        self.found(server, desktop, laptop)  # a lost host that roams is shut out at once
         self.hosts.cut(laptop)
         desktop.kill("kinfsd", "mount.kinfs")
         wait_until(lambda: [h["state"] for h in server.status()["hosts"]] == ["up", "down", "down"], 20, server.log)

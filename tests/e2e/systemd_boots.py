@@ -56,7 +56,7 @@ class Boots(unittest.TestCase):
         run = self.machine.must
         run("echo /dev/vdb /mnt ext4 defaults >>/etc/fstab; mount /mnt; install -d -o user /mnt/user")
         self.assertIn("`kinfs backup --stop` ends", run("kinfs backup --daily /mnt/vault"))
-        self.assertIn("`kinfs --instance work backup --stop` ends",
+        self.assertIn("`kinfs --share work backup --stop` ends",
                       run("kinfs --instance work backup --daily /mnt/safe"))
         run(f"{USER} kinfs backup --daily /mnt/user/vault")
         run(OVERDUE.format(name="kinfs-backup", **SYSTEM))
@@ -76,7 +76,7 @@ class Boots(unittest.TestCase):
             self.comes_to_print(f"{who} stat -c %s {shlex.quote(folder)}/letter", "5\n")
         self.machine.reboot()
         for repository, folder, settings in (("/mnt/vault", SHARED, "/etc/kinfs"),
-                                             ("/mnt/safe", "/srv/work", "/etc/kinfs/instances/work"),
+                                             ("/mnt/safe", "/srv/work", "/etc/kinfs"),
                                              ("/mnt/user/vault", "/home/user/Shared", "/home/user/.config/kinfs")):
             self.comes_to_print(f"restic -q --no-lock -r {repository} -p {settings}/backup.password "
                                 f"dump --tag kinfs latest {folder}/letter", "dear\n")
@@ -92,7 +92,7 @@ class Boots(unittest.TestCase):
         self.machine.cut_the_power()
         self.assertEqual(run(f"cat {SHARED}/note /srv/work/letter"), "synced\ndear\n")
 
-        run("kinfs --instance work backup --stop")
+        run("kinfs --instance work backup --stop; kinfs --share odd backup --stop")
         self.assertEqual(re.findall(r"^\S+", run("systemctl list-units --plain --no-legend 'kinfs*.timer'"), re.M),
                          ["kinfs-backup.timer"])
         run(f"kinfs eject {SHARED}; kinfs leave --instance default; kinfs reset --instance default --yes")

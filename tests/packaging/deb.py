@@ -227,7 +227,7 @@ class DebTest(unittest.TestCase):
             out.write("--instance default upgrade --is-due\n--instance work upgrade --is-due\n")
         said, calls = self.script("postinst", "configure", "0.5.0", root=root)
         self.assertEqual(re.findall(r"invoke (.*)", calls), ["restart kinfsd@club.service"])
-        self.assertIn("reboot, or run `sudo kinfs --instance work upgrade`", said)
+        self.assertIn("reboot, or run `sudo kinfs --share work upgrade`", said)
         self.assertIn("kinfsd", spares())
         shutil.rmtree(f"{root}/etc/kinfs/instances")
         self.assertIn("`sudo kinfs upgrade`", self.script("postinst", "configure", "0.5.0", root=root)[0])

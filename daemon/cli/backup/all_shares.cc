@@ -1,6 +1,7 @@
 #include "daemon/cli/backup/all_shares.h"
 
 #include <fmt/format.h>
+#include <unistd.h>
 
 #include <algorithm>
 
@@ -54,8 +55,13 @@ int backup_all_shares(const BackupOptions& options) {
     return own_daily().has_value();
   };
   const bool repeats = options.repository.empty() && !options.stops && std::ranges::any_of(instances(), has_daily);
-  bool has_stopped = false;
+  bool has_stopped = false, has_tried = false;
   const int code = in_each_instance([&]() -> int {
+    if (::access(usual_socket().c_str(), W_OK) != 0 && errno == EACCES) {
+      complain("it is left to the backup of its administrator");
+      return kExitDone;
+    }
+    has_tried = true;
     if (repeats && !own_daily()) {
       complain("it has no daily backup; `kinfs backup --daily REPOSITORY` covers all shares");
       return kExitAttention;
@@ -66,6 +72,7 @@ int backup_all_shares(const BackupOptions& options) {
     has_stopped |= options.stops && one == kExitDone;
     return one;
   });
+  if (code == kExitDone && !has_tried) return give_up({Errc::kRefused, "nothing was saved; run this with sudo"});
   // A share without a daily backup has none to stop.
   return has_stopped && code == kExitAttention ? kExitDone : code;
 }

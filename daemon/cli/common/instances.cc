@@ -79,7 +79,7 @@ Result<void> choose_instance(const std::string& option, const std::string& socke
 }
 
 void say_which_instance(const std::string& socket_option) {
-  if (names_a_socket(socket_option) || instances().size() < 2) return;
+  if (names_a_socket(socket_option) || instances().size() < 2 || !instance_at(usual_socket())) return;
   complain(fmt::format("this is for the share {:?}; --share NAME chooses another one", own_instance_name()));
 }
 

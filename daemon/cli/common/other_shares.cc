@@ -16,6 +16,7 @@ void take_verdict(const Status& status, Status::Instance& out) {
   out.state = status.is_safe() ? Status::Instance::State::kSafe : Status::Instance::State::kNeedsAttention;
   out.headline = verdict.headline;
   out.notices = items_of(status.notices);
+  out.conflicts = status.conflicts.value_or(0);
   out.is_good = verdict.tone == Verdict::Tone::kGood;
 }
 

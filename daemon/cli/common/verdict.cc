@@ -253,6 +253,11 @@ Verdict verdict_on(const Status& status) {
   }
   const auto where = is_of_all ? fmt::format("In the share {}: ", shown->name) : "";
   for (const auto& note : notes_on(status)) out.notes.push_back(printable(where + note));
+  for (const auto& one : shares) {
+    if (is_of_all && !one.is_shown && one.conflicts != 0)
+      out.notes.push_back(
+          fmt::format("In the share {}: {}.", one.name, conflicts_words(static_cast<int>(one.conflicts))));
+  }
   return out;
 }
 

@@ -52,6 +52,9 @@ Result<std::string> socket_of_share_at(const std::string& given, const std::stri
   std::error_code error;
   const std::string path = std::filesystem::canonical(given, error);
   const auto mount = error ? std::nullopt : mount_above(path);
+  for (const auto& one : mount ? std::vector<Instance>() : instances()) {
+    if (one.name == given) return one.socket;
+  }
   if (!mount) {
     return fail(Errc::kRefused,
                 fmt::format("{0} is no mounted share; `kinfs share list` names their folders, and `kinfs share "

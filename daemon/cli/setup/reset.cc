@@ -154,7 +154,9 @@ Result<void> take_setup_off(const Launcher& launcher, const Config& config, bool
     if (auto moved = rename_synced(file, file + suffix); !moved) return moved;
     fmt::print("kept {}\n", printable(file + suffix));
   }
-  fmt::print("{} is reset, and ready for `kinfs init` or `kinfs join`. {}\n", config.name,
+  fmt::print("{} {}. {}\n", config.name,
+             own_instance().empty() ? "is reset, and ready for `kinfs init` or `kinfs join`"
+                                    : "no longer has the share " + own_instance(),
              has_last_copies && !kept->empty() ? "Export the last copies before you delete what was kept."
                                                : "Delete what was kept when you no longer need it.");
   if (!kept->empty()) fmt::print("To get the old files: kinfs export {} FOLDER\n", pasteable(*kept));

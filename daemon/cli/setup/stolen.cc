@@ -102,6 +102,7 @@ Result<std::map<std::string, std::string>> shares_of_host(const ShutOutOptions& 
   }
   if (out.size() > 1 && (machines.size() > 1 || machines.contains(""))) {
     std::vector<std::string> choices;
+    choices.reserve(out.size());
     for (const auto& [share, host] : out) choices.push_back("--share " + share);
     return fail(Errc::kInvalid,
                 fmt::format("several shares have a host called {}, which may be different machines; add {}",
