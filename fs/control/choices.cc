@@ -39,7 +39,7 @@ Task<Result<std::optional<Entry>>> entry_named(Shared* shared, RowId name) {
   co_return shown != nullptr ? std::optional(shown->entry) : std::nullopt;
 }
 
-/// Whether the user can find the path by listing, and may read it. Of a path that has gone, the rest may have been
+/// Whether the user can find the path by listing, and may read it. The rest of a path that has gone may have been
 /// secret: only the owner of the last folder gets more than one name of it, unless the user `knows` the path.
 Task<Result<bool>> may_choose(Shared* shared, DirectoryId folder, std::string path, settle::User user, bool knows) {
   const auto names = nonempty_parts(path, '/');

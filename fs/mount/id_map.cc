@@ -35,7 +35,7 @@ std::uint32_t IdMap::Numbers::mapped(const Map& map, std::uint32_t number) {
   return it == map.end() ? number : it->second;
 }
 
-/// Of two names with one hash, the second stays without a number.
+/// The second of two names with one hash stays without a number.
 void IdMap::Numbers::add(std::uint32_t here, std::uint32_t stored) {
   if (stored_.contains(here) || here_.contains(stored)) return;
   stored_[here] = stored;

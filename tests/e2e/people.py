@@ -159,9 +159,32 @@ class TwoLogins(People):
             self.assertEqual(terminal.end(), DONE)
         self.belongs(self.laptop, "editor", "me:me")
 
+    def test_a_no_leads_to_the_other_logins(self):
+        words = self.begin("me")
+        with Running([*self.laptop.enter, f"{self.laptop.programs}/kinfs", "join", *words]) as terminal:
+            terminal.expect("the same person as editor on server?")
+            terminal.type("n\n")
+            self.assertEqual(terminal.end(), DONE)
+        self.assertIn("the same person as editor or writer", terminal.text)
+
+    def test_a_reset_that_has_failed_leaves_the_names(self):
+        self.join(self.laptop, *self.begin("writer"))
+        self.laptop.must("sh", "-ec", "mount --bind /var/lib/kinfs /var/lib/kinfs; "
+                                      "mount -o remount,bind,ro /var/lib/kinfs")
+        self.assertNotEqual(self.laptop.run("kinfs", "reset", "--force", "--yes").returncode, DONE)
+        self.laptop.must("umount", "/var/lib/kinfs")
+        self.laptop.start()
+        self.belongs(self.laptop, "writer", "writer:writer")
+
+    def test_uidmap_on_a_first_host_maps_the_private_group(self):
+        self.assertIn("uidmap=1500:1001,gidmap=1500:1002",
+                      self.init(self.server, "--mount", SHARED, "--uidmap", "1500:1001"))
+
     def test_two_people_with_one_login(self):
         self.assertIn("--other-person LOGIN", self.join(self.laptop, *self.begin("editor")))
         self.belongs(self.laptop, "editor", "editor:editor")
+        self.says(self.laptop.run("kinfs", "join", self.invite(self.server), "--other-person", "editor"), None,
+                  "the other options have changed nothing")
         self.laptop.must("kinfs", "people", "--other-person", "editor")
         self.belongs(self.laptop, "editor", "UNKNOWN:UNKNOWN")
         self.is_denied(self.laptop, "editor", "cat editor")

@@ -89,17 +89,6 @@ Result<Register> awaited_register(Session& session) {
                           known ? "" : " (" + known.error().text + ")"));
 }
 
-/// A laptop that was set up before its machine had a tag must be found after a theft too.
-void register_other_shares(const std::string& own_socket) {
-  for (const auto& one : instances()) {
-    if (absolute_path(one.socket) == absolute_path(own_socket)) continue;
-    auto session = Session::open(one.socket);
-    const auto people = fs::kept_people(one.socket);
-    // Without it, `kinfs leave --stolen` still names that share by the host's name.
-    if (session && people) (void)register_host(*session, one.socket, *people);
-  }
-}
-
 /// The row serves reports and exports, so a host works without it.
 void register_or_complain(Session& session, const std::string& socket, const std::optional<fs::People>& people) {
   if (const auto told = register_host(session, socket, people); !told)
@@ -136,7 +125,7 @@ Result<std::optional<fs::People>> people_of_guest(Session& session, const std::s
                         here, who.with_hosts(there)))))
       people.aliases[here] = there;
   }
-  who.print_matches(people, kinfs_command(socket), /*suggests=*/!asks);
+  who.print_matches(people, kinfs_command(socket));
   return people;
 }
 
@@ -203,12 +192,13 @@ Result<void> check_same_persons(const PeopleOptions& options) {
   return {};
 }
 
-Result<void> add_private_groups(const std::string& socket, std::vector<std::string>* id_options) {
+Result<void> add_private_groups(const std::string& socket, bool is_first, std::vector<std::string>* id_options) {
   const auto has = [id_options](const char* kind) {
     return std::ranges::any_of(*id_options, [kind](const std::string& one) { return one.starts_with(kind); });
   };
   if (!has("uidmap=") || has("gidmap=")) return {};
-  const auto known = Session::open(socket).and_then([](Session open) { return awaited_register(open); });
+  const auto known =
+      is_first ? Register() : Session::open(socket).and_then([](Session open) { return awaited_register(open); });
   if (!known) return tl::unexpected(known.error());
   const auto local = fs::Accounts::of_this_machine();
   fs::IdMap trial;
@@ -238,7 +228,10 @@ Result<void> set_up_people(const std::string& socket, const PeopleOptions& optio
   if (!people) return pass(std::move(people));
   if (auto kept = keep_people(socket, *people); !kept) return kept;
   register_or_complain(*session, socket, *people);
-  register_other_shares(socket);
+  // A share that was set up before its machine had a tag must be found after a theft too.
+  for (const auto& one : instances()) {
+    if (absolute_path(one.socket) != socket) tell_of_own_accounts(one.socket);
+  }
   if (is_first) return {};
   await_own_rows(*session);
   if (!*people)
@@ -320,7 +313,7 @@ int people(const std::string& socket_option, const PeopleOptions& options) {
   next.bound = known->bound;
   const WhoIsWho who(*known, status->node.id);
   if (!options.goes_by_names && !(kept && options.names_persons())) {
-    if (kept && !has_pairs) who.print_matches(*kept, kinfs, /*suggests=*/true), who.print_strangers(now);
+    if (kept && !has_pairs) who.print_matches(*kept, kinfs), who.print_strangers(now);
     if (kept && !has_pairs && next == *kept) return kExitDone;
     fmt::print("{}\n", kept && !has_pairs ? "Other hosts have told of further accounts. With these:"
                                           : "This host goes by numbers. If it went by names:");

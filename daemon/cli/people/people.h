@@ -21,7 +21,7 @@ struct PeopleOptions {
 Result<void> check_same_persons(const PeopleOptions& options);
 /// Adds a gidmap for each uidmap if there is none, so that the private group of each user follows that user. Fails with
 /// kUnavailable if the bound accounts cannot be read.
-Result<void> add_private_groups(const std::string& socket, std::vector<std::string>* id_options);
+Result<void> add_private_groups(const std::string& socket, bool is_first, std::vector<std::string>* id_options);
 
 /// Call it on a new host before its first mount; it may be repeated. Binds the accounts of a host that `is_first`.
 /// On another one, prints who is who, and asks on a terminal where that is unclear. Fails with kInvalid for a name that

@@ -94,7 +94,7 @@ std::vector<std::string> WhoIsWho::changes(const fs::IdMap& now, const fs::IdMap
   return out;
 }
 
-void WhoIsWho::print_matches(const fs::People& people, const std::string& kinfs, bool suggests) const {
+void WhoIsWho::print_matches(const fs::People& people, const std::string& kinfs) const {
   fmt::print("files belong to people by their login names{}\n",
              logins().empty() ? "; this machine has no such login yet" : ":");
   bool has_equal_login = false;
@@ -106,7 +106,7 @@ void WhoIsWho::print_matches(const fs::People& people, const std::string& kinfs,
                is_known ? "is " + printable(with_hosts(name)) : "has no login on another host so far");
   }
   if (has_equal_login) fmt::print("if that is wrong, run: {} people --other-person LOGIN\n", kinfs);
-  if (suggests) print_unclear(people, kinfs);
+  print_unclear(people, kinfs);
 }
 
 void WhoIsWho::print_unclear(const fs::People& people, const std::string& kinfs) const {

@@ -31,7 +31,7 @@ class WhoIsWho {
   std::vector<std::string> changes(const fs::IdMap& now, const fs::IdMap& after, bool is_done) const;
 
   /// These three print on standard output. `kinfs` begins the commands that they suggest.
-  void print_matches(const fs::People& people, const std::string& kinfs, bool suggests) const;
+  void print_matches(const fs::People& people, const std::string& kinfs) const;
   void print_unclear(const fs::People& people, const std::string& kinfs) const;
   /// Prints the people and groups without an account here, with the numbers that their files show.
   void print_strangers(const fs::IdMap& ids) const;

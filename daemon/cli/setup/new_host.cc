@@ -398,7 +398,7 @@ int NewHost::finish() {
   const auto socket = absolute_path(config_.socket);
   if (auto met = is_new ? set_up_people(socket, options_.people, config_.members.empty()) : Result<void>(); !met)
     return give_up(met.error());
-  if (auto added = config_.members.empty() ? Result<void>() : add_private_groups(socket, &options_.id_options); !added)
+  if (auto added = add_private_groups(socket, config_.members.empty(), &options_.id_options); !added)
     return give_up(added.error());
   if (const auto code = agree_on_import(); code != kExitDone) return code;
   if (const auto code = mount(); code != kExitDone) {

@@ -134,8 +134,6 @@ Result<void> take_setup_off(const Launcher& launcher, const Config& config, bool
   if (auto done = launcher.stop(config); !done) return done;
   if (auto opened = fs::open_mount_points(absolute_path(config.socket)); !opened) complain(opened.error().text);
   forget_user_mounts(config.socket);
-  forget_id_maps(config.socket);
-  if (auto done = keep_people(config.socket, std::nullopt); !done) return done;
   if (auto done = launcher.forget(); !done) return done;
   ::unlink((backup_stem(absolute_path(config.socket)) + kDailyEnding).c_str());
   // An image may be made of this machine now.
@@ -145,6 +143,9 @@ Result<void> take_setup_off(const Launcher& launcher, const Config& config, bool
   auto kept = set_data_aside(launcher, data, suffix);
   if (!kept) return pass(std::move(kept));
   if (!kept->empty()) fmt::print("kept {}\n", printable(*kept));
+  // A host that still has its data must not go by numbers.
+  forget_id_maps(config.socket);
+  if (auto done = keep_people(config.socket, std::nullopt); !done) return done;
   note_local_files(config, false);
   if (auto done = forget_data_disk(config); !done) return done;
   ::unlink(launcher.unfinished_mark().c_str());

@@ -172,7 +172,7 @@ int join_as_member(const NewHost& host, const JoinOptions& options, const cluste
   const bool has_history = !is_new_server(config) || take_over_as_server(config);
   const auto& wanted = options.host;
   if (wanted.importer == nullptr && !wanted.evicts && wanted.id_options.empty() && !wanted.people.keeps_numbers &&
-      wanted.people.same_persons.empty() && (!options.roaming || roams(config)))
+      !wanted.people.names_persons() && (!options.roaming || roams(config)))
     return has_history ? kExitDone : kExitAttention;
   complain("this host was set up already, so the other options have changed nothing");
   return kExitAttention;

@@ -29,8 +29,8 @@ class WaitingRows : public Service, public cluster::WaitingRule {
   bool waits(const RowKey& key, bool is_guard_stolen) const override;
   std::vector<Bytes> stored_keys(ByteView prefix) const override;
 
-  /// Returns this host for each row of `batch` above which all openings count here already; else NodeId{}. Whatever was
-  /// removed before these openings has left the store by then, so the host is a witness (fs/past/access_check.h).
+  /// Returns this host for each row of `batch` above which all openings count here already; else NodeId{}. The store
+  /// has all earlier removals by then, so the host is a witness (fs/past/access_check.h).
   /// `before` has the present states of the rows. Call it before changing().
   std::vector<NodeId> witnesses_for(const Batch& batch, const std::vector<Row>& before);
 
