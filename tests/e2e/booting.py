@@ -141,7 +141,8 @@ class Booting(Joining):
         self.is_well(host)
         self.restart(host)
         words = self.says(host.run("kinfs", "status"), ATTENTION, f"{SHARED} is not mounted", "not in /etc/fstab")
-        self.says(host.run("sh", "-c", re.search("`([^`]*--keep)`", words)[1]), DONE, "kinfs uidmap=7:8,nofail")
+        self.says(host.run("sh", "-c", re.search("`([^`]*--keep)`", words)[1]), DONE,
+                  "kinfs uidmap=7:8,gidmap=7:8,nofail")
         self.is_well(host)
         host.must("kinfs", "umount", SHARED)
         self.restart(host)
