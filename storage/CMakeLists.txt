@@ -20,7 +20,7 @@ add_library(kinfs_rocks_store STATIC disk/manifest_mark.cc disk/rocks_items.cc d
             disk/rocks_marks.cc disk/disk_room.cc disk/rocks_past.cc disk/rocks_purge.cc disk/raw_bytes.cc
             disk/raw_table.cc disk/raw_log.cc disk/raw_files.cc disk/row_audit.cc disk/rocks_index.cc
             disk/rocks_meta.cc disk/ballast.cc disk/rocks_guard.cc disk/rocks_descent.cc disk/rocks_shrinker.cc
-            disk/log_mark.cc disk/rocks_block_reader.cc)
+            disk/log_mark.cc disk/log_padding.cc disk/rocks_block_reader.cc)
 target_link_libraries(kinfs_rocks_store PUBLIC kinfs_storage PRIVATE rocksdb lz4 xxhash Threads::Threads)
 
 kinfs_precompile(core kinfs_storage kinfs_rocks_store)

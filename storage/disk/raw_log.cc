@@ -17,10 +17,27 @@ ByteView from_next_fragment(ByteView bytes) {
 
 }  // namespace
 
+ByteView without_padding(ByteView file) {
+  constexpr std::size_t kSectorBytes = 512;
+  const auto end = file.find_last_not_of('\0') + 1;
+  if (end == 0) return {};
+  const auto begin = (end - 1) / kLogPageBytes * kLogPageBytes;
+  const auto page = file.substr(begin, kLogPageBytes);
+  for (RawFields in(page); in.ok();) {
+    const auto crc = in.fixed(4);
+    const auto typed = in.take(in.fixed(2) + 1);
+    const auto reached = begin + page.size() - in.rest().size();
+    if (!in.ok() || reached < end) continue;
+    if (crc == masked_crc(typed)) return file.substr(0, reached);
+    break;
+  }
+  return file.substr(0, (end + kSectorBytes - 1) / kSectorBytes * kSectorBytes);
+}
+
 /// A log is made of pages. A record lies in one or more fragments, each with a checksum (4), a length (2) and a type
 /// (1) before it.
 bool each_log_record(ByteView file, const std::function<bool(ByteView, bool)>& takes, Bytes* skipped) {
-  constexpr std::size_t kLogPageBytes = 32 << 10, kHeadBytes = 7;
+  constexpr std::size_t kHeadBytes = 7;
   enum Type : std::uint8_t { kFull = 1, kFirst, kMiddle, kLast };
   bool is_whole = true, is_in_record = false;
   Bytes record;
@@ -124,7 +141,7 @@ bool apply_edit(ByteView record, RawManifest& manifest, std::uint64_t& oldest_lo
 bool parse_raw_log(ByteView file, const std::function<void(RawBatch)>& visit, Bytes* skipped) {
   constexpr std::uint64_t kNamesFamily = 4, kDeleteRange = 14;  // the first is a bit of a tag, beside the kind
   return each_log_record(
-      file,
+      without_padding(file),
       [&](ByteView batch, bool) {
         RawFields in(batch);
         RawBatch out;

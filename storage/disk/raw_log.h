@@ -12,6 +12,12 @@
 
 namespace kinfs {
 
+inline constexpr std::size_t kLogPageBytes = 32 << 10;
+
+/// Returns a log, or its end from any page on, without the zeros behind its last record (log_padding.h). If zeros stand
+/// for the last sectors of that record, it is cut short before them.
+ByteView without_padding(ByteView file);
+
 /// Visits the readable records. Returns false if one is damaged, or if `takes` has returned false. Appends the
 /// bytes of damaged records to `skipped`.
 bool each_log_record(ByteView file, const std::function<bool(ByteView record, bool follows_damage)>& takes,

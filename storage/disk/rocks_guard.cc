@@ -2,9 +2,11 @@
 
 #include <rocksdb/file_system.h>
 
+#include <optional>
 #include <utility>
 
 #include "storage/disk/disk_room.h"
+#include "storage/disk/log_padding.h"
 
 namespace kinfs {
 namespace {
@@ -19,27 +21,38 @@ thread_local const std::atomic<bool>* stop_of_descent = nullptr;
 
 class RocksGuard::File : public rocksdb::FSWritableFileOwnerWrapper {
  public:
-  File(std::unique_ptr<rocksdb::FSWritableFile> file, RocksGuard& guard, bool is_log, std::string compacted)
-      : FSWritableFileOwnerWrapper(std::move(file)), guard_(guard), is_log_(is_log), compacted_(std::move(compacted)) {}
+  File(std::unique_ptr<rocksdb::FSWritableFile> file, RocksGuard& guard, const std::string& name, std::string compacted)
+      : FSWritableFileOwnerWrapper(std::move(file)), guard_(guard), compacted_(std::move(compacted)) {
+    if (name.ends_with(".log")) log_.emplace(name);
+  }
 
   /// The store has checked the room for each write to the log.
   rocksdb::IOStatus Append(const rocksdb::Slice& data, const rocksdb::IOOptions& options,
                            rocksdb::IODebugContext* debug) override {
-    if (!is_log_ && !guard_.admits(data.size(), compacted_)) return rocksdb::IOStatus::NoSpace(kRefusalWords);
+    if (log_) log_->before_append(data.size());
+    if (!log_ && !guard_.admits(data.size(), compacted_)) return rocksdb::IOStatus::NoSpace(kRefusalWords);
     return FSWritableFileOwnerWrapper::Append(data, options, debug);
   }
   rocksdb::IOStatus Append(const rocksdb::Slice& data, const rocksdb::IOOptions& options,
                            const rocksdb::DataVerificationInfo&, rocksdb::IODebugContext* debug) override {
     return Append(data, options, debug);
   }
+  rocksdb::IOStatus Sync(const rocksdb::IOOptions& options, rocksdb::IODebugContext* debug) override {
+    if (log_) log_->synced();
+    return FSWritableFileOwnerWrapper::Sync(options, debug);
+  }
+  rocksdb::IOStatus Close(const rocksdb::IOOptions& options, rocksdb::IODebugContext* debug) override {
+    if (log_) log_->remove(target()->GetFileSize(options, debug));
+    return FSWritableFileOwnerWrapper::Close(options, debug);
+  }
   /// RocksDB would allocate the greatest size of each file in advance, whatever the disk has left.
   void SetPreallocationBlockSize(std::size_t) override {
-    FSWritableFileOwnerWrapper::SetPreallocationBlockSize(is_log_ ? Ballast::kSlackBytes / 2 : 0);
+    FSWritableFileOwnerWrapper::SetPreallocationBlockSize(log_ ? Ballast::kSlackBytes / 2 : 0);
   }
 
  private:
   RocksGuard& guard_;
-  const bool is_log_;
+  std::optional<LogPadding> log_;
   const std::string compacted_;
 };
 
@@ -52,7 +65,7 @@ class RocksGuard::Files : public rocksdb::FileSystemWrapper {
                                     rocksdb::IODebugContext* debug) override {
     auto family = std::exchange(family_of_next_file, {});
     auto status = target()->NewWritableFile(name, options, out, debug);
-    if (status.ok()) *out = std::make_unique<File>(std::move(*out), guard_, name.ends_with(".log"), std::move(family));
+    if (status.ok()) *out = std::make_unique<File>(std::move(*out), guard_, name, std::move(family));
     return status;
   }
 

@@ -16,6 +16,7 @@
 
 #include "storage/disk/damage.h"
 #include "storage/disk/log_mark.h"
+#include "storage/disk/log_padding.h"
 #include "storage/disk/rocks_descent.h"
 #include "storage/disk/rocks_hooks.h"
 
@@ -164,6 +165,7 @@ rocksdb::Status open_database(const std::string& path, bool create, DatabaseHook
   options.wal_filter = hooks.log_filter;
   // Readable parts of a damaged database are served. RocksDB refuses writes once it has to rewrite a damaged part.
   const bool rewrites = noted_damage(path).empty();
+  remove_log_padding(path + "/db");
   auto status = open_with(options, path + "/db", rewrites, out);
   // The next attempt shows whether a log is damaged.
   if (!status.IsCorruption() || create) return status;
