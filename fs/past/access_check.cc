@@ -139,17 +139,18 @@ bool PastAccessCheck::was_open(const DirectoryId& id, const FolderPtr& folder, c
          });
 }
 
-Task<Result<FolderPtr>> PastAccessCheck::folder_after(const DirectoryId& id, const PastMoment& moment) {
+Task<Result<FolderPtr>> PastAccessCheck::folder_after(const DirectoryId& id, const std::string& name,
+                                                      const PastMoment& moment) {
   auto least_ns = moment.time_ns;
   for (const auto& [host, stamp] : moment.stamps) least_ns = std::max(least_ns, static_cast<std::int64_t>(stamp));
-  return reader_.folder(id, std::min(least_ns, asked_ns_));
+  return reader_.part(id, name, std::min(least_ns, asked_ns_));
 }
 
 Task<Result<std::vector<DirectoryId>>> PastAccessCheck::unplaced_parents(DirectoryId id, FolderPtr folder,
                                                                          const PastMoment& moment) {
   std::vector<DirectoryId> out;
   for (const auto& move : folder->place().moves) {
-    auto parent = co_await folder_after(move.parent, moment);
+    auto parent = co_await folder_after(move.parent, move.name, moment);
     if (!parent) co_return pass(std::move(parent));
     const auto can_tell = [&](NodeId host) {
       const auto witness = key_of_witness(host, **parent, moment);
@@ -186,7 +187,7 @@ Task<Result<std::vector<DirectoryId>>> PastAccessCheck::parents_at(DirectoryId i
     bool is_in_history = false;
     for (const auto& move : moves) {
       bool is_placed = &move == &moves.back();
-      auto parent = co_await reader_.folder(move.parent, moved_ns);
+      auto parent = co_await reader_.part(move.parent, move.name, moved_ns);
       if (!parent) co_return pass(std::move(parent));
       for (const auto& [event, record] : (*parent)->versions(move.name)) {
         if (record.fate == Fate::kLive || !points_to(record, id)) continue;
@@ -213,7 +214,7 @@ Task<Result<bool>> PastAccessCheck::was_reached(DirectoryId id, const PastMoment
     id = left.back();
     left.pop_back();
     if (!seen.insert(id).second) continue;
-    auto folder = co_await folder_after(id, moment);
+    auto folder = co_await folder_after(id, kOwnRow, moment);
     if (!folder) co_return pass(std::move(folder));
     if (!was_open(id, *folder, moment)) co_return false;
     if (is_top(id)) continue;
@@ -235,9 +236,9 @@ Task<Result<bool>> PastAccessCheck::is_open_since(const Bytes& snapshot, Directo
   std::optional<DirectoryAttributes> first;
   if (kept && !(*kept)->versions("").empty()) first = (*kept)->rights_at(kNeverNs).attributes;
   if (first && RightsChain::key_of(*first) == key) co_return true;
-  auto folder = co_await reader_.folder(id, 0);
+  auto folder = co_await reader_.part(id, kOwnRow, 0);
   if (folder && RightsChain::key_of((*folder)->rights_at(kNeverNs).attributes) != key)
-    folder = co_await reader_.folder(id, asked_ns_);
+    folder = co_await reader_.part(id, kOwnRow, asked_ns_);
   const NamePlace own_row{id, ""};
   if (folder) folder = co_await reader_.snapshots().with_ends(snapshot, own_row, *folder);
   if (!folder) co_return pass(std::move(folder));

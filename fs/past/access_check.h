@@ -56,7 +56,7 @@ class PastAccessCheck {
   Task<Result<bool>> is_open_since(const Bytes& snapshot, DirectoryId id);
   Task<Result<std::vector<DirectoryId>>> parents_since(const Bytes& snapshot, DirectoryId id);
   Task<Result<bool>> is_reached_since(const Bytes& snapshot, DirectoryId id);
-  Task<Result<FolderPtr>> folder_after(const DirectoryId& id, const PastMoment& moment);
+  Task<Result<FolderPtr>> folder_after(const DirectoryId& id, const std::string& name, const PastMoment& moment);
 
   PastReader& reader_;
   RowClient& rows_;

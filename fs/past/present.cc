@@ -211,7 +211,7 @@ Task<Result<Unit>> PresentRights::end_in(Search* search, std::vector<DirectoryId
 
 /// An editor ends the body of a linked file when it saves under the last name. The file goes on there.
 Task<Result<Unit>> PresentRights::leave_body(Search* search, NamePlace last_name, std::int64_t least_ns) {
-  auto folder = co_await reader_.folder(last_name.first, least_ns);
+  auto folder = co_await reader_.part(last_name.first, last_name.second, least_ns);
   if (folder) folder = co_await reader_.snapshots().with_ends(search->snapshot, last_name, *folder);
   if (!folder) co_return pass(std::move(folder));
   held_.insert(*folder);
@@ -235,10 +235,10 @@ Task<Result<Unit>> PresentRights::leave_body(Search* search, NamePlace last_name
 Task<Result<Unit>> PresentRights::step(Search* search, std::int64_t least_ns) {
   const RowId at{search->row.first, search->row.second};
   auto row = co_await rows_.row(at, Freshness::kRecent);
-  auto folder = co_await reader_.folder(at.directory, least_ns);
+  auto folder = co_await reader_.part(at.directory, at.name, least_ns);
   if (row && folder && !agree((*folder)->versions(at.name), (*row)->row)) {
     row = co_await rows_.row(at, Freshness::kNow);
-    folder = co_await reader_.folder(at.directory, asked_ns_);
+    folder = co_await reader_.part(at.directory, at.name, asked_ns_);
   }
   if (!row || !folder) co_return tl::unexpected(row ? folder.error() : row.error());
   const auto& file = search->file;

@@ -6,6 +6,7 @@
 
 #include "fs/format/keys.h"
 #include "fs/format/links.h"
+#include "fs/format/program_files.h"
 #include "fs/past/calls.h"
 #include "fs/rows/put_checks.h"
 
@@ -188,8 +189,37 @@ Task<Result<Unit>> PastReader::read_live(DirectoryId id, PastFolder* folder) {
   }
 }
 
-Task<Result<Unit>> PastReader::read_past(DirectoryId id, std::string host, PastFolder* folder) {
-  PastQuestion question{.host = host, .place = {id, ""}};
+Task<Result<Unit>> PastReader::read_live_rows(Scope scope, PastFolder* folder) {
+  const auto partition = partition_key(scope.first);
+  std::vector<Task<Result<GetResult>>> gets;
+  for (const auto& name : scope.second)
+    gets.push_back(client_.get(kVolumeHome, partition, name.empty() ? Bytes() : sort_key(name)));
+  gets.push_back(client_.get(kVolumeHome, partition, place_key()));
+  auto rows = co_await when_all(std::move(gets));
+  for (auto& got : rows) {
+    if (!got) co_return pass(std::move(got));
+  }
+  folder->add_stat(rows.front()->stat);
+  folder->set_place(merge_places(rows.back()->row));
+  for (std::size_t i = 0; i < scope.second.size(); ++i) folder->add_live(scope.second[i], std::move(rows[i]->row));
+  co_return Unit{};
+}
+
+Task<Result<std::set<FileId>>> PastReader::live_files(DirectoryId id) {
+  PastFolder folder;
+  auto read = co_await read_live(id, &folder);
+  if (!read) co_return pass(std::move(read));
+  std::set<FileId> out;
+  for (const auto& [name, versions] : folder.rows()) {
+    for (const auto& [event, record] : versions) {
+      if (!name.empty()) out.insert(decode_entry(record.version.value).value_or(Entry{}).file_id);
+    }
+  }
+  co_return out;
+}
+
+Task<Result<Unit>> PastReader::read_past(Scope scope, std::string host, PastFolder* folder) {
+  PastQuestion question{.host = host, .place = {scope.first, ""}, .rows = scope.second};
   for (;;) {
     auto page = co_await ask_host<PastListCall>(question);
     if (!page && (host.empty() || page.error().code != Errc::kUnavailable)) co_return pass(std::move(page));
@@ -207,34 +237,64 @@ Task<Result<Unit>> PastReader::read_past(DirectoryId id, std::string host, PastF
   }
 }
 
+FolderPtr PastReader::known(const Scope& scope, std::int64_t least_ns) const {
+  for (auto it = folders_.lower_bound({scope.first, {}}); it != folders_.end() && it->first.first == scope.first;
+       ++it) {
+    const auto& rows = it->first.second;
+    const bool has_rows = rows.empty() || (!scope.second.empty() && std::ranges::includes(rows, scope.second));
+    if (has_rows && it->second.read_ns >= least_ns && it->second.until_ms >= env_.mono_ms()) return it->second.folder;
+  }
+  return nullptr;
+}
+
 Task<Result<FolderPtr>> PastReader::folder(DirectoryId id, std::int64_t least_ns) {
-  while (waiting_.contains(id)) {
-    const auto read = waiting_[id].emplace_back();
+  return read_once({id, {}}, least_ns);
+}
+
+Task<Result<FolderPtr>> PastReader::part(DirectoryId id, const std::string& name, std::int64_t least_ns) {
+  constexpr std::ptrdiff_t kMostParts = 16;  // then a program seems to go through the whole directory
+  const std::string stem(database_of(name));
+  std::set<std::string> rows{"", name, stem};
+  for (const auto* ending : kDatabaseEndings) {
+    if (!stem.empty()) rows.insert(stem + ending);
+  }
+  std::erase_if(rows, [&](const std::string& row) { return row.size() > kMaxNameBytes && row != name; });
+  const auto parts_in = [&id](const auto& all) {
+    const auto first = all.lower_bound({id, {}});
+    return std::distance(first,
+                         std::find_if(first, all.end(), [&id](const auto& one) { return one.first.first != id; }));
+  };
+  Scope scope{id, {rows.begin(), rows.end()}};
+  if (!known(scope, least_ns) && parts_in(folders_) + parts_in(waiting_) >= kMostParts) scope.second.clear();
+  return read_once(std::move(scope), least_ns);
+}
+
+Task<Result<FolderPtr>> PastReader::read_once(Scope scope, std::int64_t least_ns) {
+  while (waiting_.contains(scope)) {
+    const auto read = waiting_[scope].emplace_back();
     co_await read;
   }
-  const auto known = folders_.find(id);
-  if (known != folders_.end() && known->second.read_ns >= least_ns && known->second.until_ms >= env_.mono_ms()) {
-    co_return known->second.folder;
-  }
-  waiting_.try_emplace(id);
-  auto out = co_await read_folder(id);
-  const auto others = waiting_.extract(id);
+  if (auto out = known(scope, least_ns)) co_return out;
+  waiting_.try_emplace(scope);
+  auto out = co_await read_folder(scope);
+  const auto others = waiting_.extract(scope);
   for (const auto& other : others.mapped()) other.set({});
   co_return out;
 }
 
-Task<Result<FolderPtr>> PastReader::read_folder(DirectoryId id) {
+Task<Result<FolderPtr>> PastReader::read_folder(Scope scope) {
   const auto began_ms = env_.mono_ms();
   const auto read_ns = env_.wall_ns();
   const auto refreshes = refreshes_;
   auto out = std::make_shared<PastFolder>(ReadingHost{client_.host_id(), client_.host()});
   // The live rows come first: a version that goes meanwhile is then seen twice, and not missed.
-  auto live = co_await read_live(id, out.get());
+  auto reading = scope.second.empty() ? read_live(scope.first, out.get()) : read_live_rows(scope, out.get());
+  auto live = co_await reading;
   if (!live) co_return pass(std::move(live));
   auto all = co_await hosts();
   if (!all) co_return pass(std::move(all));
   std::vector<Task<Result<Unit>>> reads;
-  for (const auto& host : *all) reads.push_back(read_past(id, host, out.get()));
+  for (const auto& host : *all) reads.push_back(read_past(scope, host, out.get()));
   auto results = co_await when_all(std::move(reads));
   for (auto& result : results) {
     if (!result) co_return pass(std::move(result));
@@ -242,7 +302,7 @@ Task<Result<FolderPtr>> PastReader::read_folder(DirectoryId id) {
   out->label(env_.wall_ns());
   const auto now_ms = env_.mono_ms();
   if (refreshes == refreshes_)
-    folders_[id] = {out, read_ns, now_ms + kFolderKeptMs + kKeptPerReadTime * (now_ms - began_ms)};
+    folders_[scope] = {out, read_ns, now_ms + kFolderKeptMs + kKeptPerReadTime * (now_ms - began_ms)};
   co_return FolderPtr(out);
 }
 
@@ -251,7 +311,7 @@ Task<Result<std::vector<LineVersion>>> PastReader::line(NamePlace place, std::in
   SeenVersions seen;
   std::deque<LineRow> rows;
   for (rows.push_back({place, until_ns}); !rows.empty(); rows.pop_front()) {
-    auto read = co_await folder(rows.front().place.first, least_ns);
+    auto read = co_await part(rows.front().place.first, rows.front().place.second, least_ns);
     if (!read) co_return pass(std::move(read));
     follow_row(rows.front(), **read, place.first, rows, seen, out);
   }
@@ -261,9 +321,9 @@ Task<Result<std::vector<LineVersion>>> PastReader::line(NamePlace place, std::in
 }
 
 Task<Result<Facts>> PastReader::through_pointer(NamePlace place, Facts side, std::optional<Save> common) {
-  auto names = co_await folder(place.first, 0);
+  auto names = co_await part(place.first, place.second, 0);
   if (names && !(*names)->versions(place.second).contains(side.self.event))
-    names = co_await folder(place.first, env_.wall_ns());
+    names = co_await part(place.first, place.second, env_.wall_ns());
   if (!names) co_return pass(std::move(names));
   std::map<Hlc, const Version*, std::greater<>> line;
   for (const auto& [event, record] : (*names)->versions(place.second)) {
@@ -335,7 +395,8 @@ Task<Result<Entry>> PastReader::whole(DirectoryId directory, PastVersion record)
     if (read.error().code != Errc::kNotFound && read.error().code != Errc::kUnavailable)
       co_return pass(std::move(read));
   }
-  folders_.erase(directory);  // the kernel looks the name up again, and another host may have the version
+  // The kernel looks the name up again, and another host may have the version.
+  std::erase_if(folders_, [&directory](const auto& one) { return one.first.first == directory; });
   co_return fail(Errc::kNotFound, record.name + " has left the history");
 }
 

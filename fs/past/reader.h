@@ -29,6 +29,9 @@ struct LineVersion {
   std::optional<PastMoment> last;  // at which it had its name
 };
 
+/// The name for which PastReader::part() reads only the directory's own row.
+inline const std::string kOwnRow;
+
 class PastReader {
  public:
   /// Sends a packed PastQuestion to the own daemon.
@@ -41,6 +44,11 @@ class PastReader {
   Task<Result<FolderPtr>> folder(const Bytes& snapshot, const DirectoryId& id, std::int64_t least_ns) {
     return snapshot.empty() ? folder(id, least_ns) : snapshots_.folder(snapshot, id);
   }
+  /// As folder(), but may leave out all rows except the directory's own, the row `name`, and the other files of its
+  /// database. So the directory's times are right for the present alone.
+  Task<Result<FolderPtr>> part(DirectoryId id, const std::string& name, std::int64_t least_ns);
+  /// Returns the ids of the files that a directory has now.
+  Task<Result<std::set<FileId>>> live_files(DirectoryId id);
   Snapshots& snapshots() { return snapshots_; }
   /// Returns the versions that came to a row up to `until_ns`, oldest first. Follows hard links, and renames to the
   /// row.
@@ -76,6 +84,11 @@ class PastReader {
     FolderPtr folder;
     std::int64_t read_ns = 0, until_ms = 0;
   };
+  /// A directory, and the rows that are read, ascending; none stands for all.
+  using Scope = std::pair<DirectoryId, std::vector<std::string>>;
+  /// Returns a folder in memory that has at least these rows; null if there is none.
+  FolderPtr known(const Scope& scope, std::int64_t least_ns) const;
+  Task<Result<FolderPtr>> read_once(Scope scope, std::int64_t least_ns);
   /// The first one is this host, with an empty name. For `is_for_rows` see PastQuestion.
   Task<Result<std::vector<std::string>>> hosts(bool is_for_rows = false);
   /// Makes one of the calls of calls.h. ask_host() also notes a host that fails, for unheard().
@@ -86,19 +99,20 @@ class PastReader {
   /// A version that was saved over a linked file stems from the pointer. Returns facts that stem from the body's
   /// version of that time instead; `side` itself if there is none, or if it is not certain.
   Task<Result<Facts>> through_pointer(NamePlace place, Facts side, std::optional<Save> common);
-  Task<Result<FolderPtr>> read_folder(DirectoryId id);
+  Task<Result<FolderPtr>> read_folder(Scope scope);
   Task<Result<Unit>> read_live(DirectoryId id, PastFolder* folder);
-  Task<Result<Unit>> read_past(DirectoryId id, std::string host, PastFolder* folder);
+  Task<Result<Unit>> read_live_rows(Scope scope, PastFolder* folder);
+  Task<Result<Unit>> read_past(Scope scope, std::string host, PastFolder* folder);
 
   Client& client_;
   Env& env_;
   const Ask ask_;
   Snapshots snapshots_{client_, env_};
-  std::map<DirectoryId, Cached> folders_;
+  std::map<Scope, Cached> folders_;
   std::uint64_t mark_ = 1;
   std::map<std::string, std::uint64_t> unheard_;  // by host: the mark of its last silence
   std::uint64_t refreshes_ = 0;
-  std::map<DirectoryId, std::vector<Promise<Unit>>> waiting_;  // for the reads that are under way
+  std::map<Scope, std::vector<Promise<Unit>>> waiting_;  // for the reads that are under way
 };
 
 }  // namespace kinfs::fs

@@ -202,9 +202,11 @@ struct PastQuestion {
   std::vector<Forgetting> orders;
   bool is_for_rows = false;  // kHosts is to name none if the receiver has all names
   FileId file{};
+  std::vector<std::string> rows;  // kList needs to give only their versions; ascending. Empty: it gives all.
+  static constexpr int kFirstFields = 10;
   static auto fields(auto& v) {
     return std::tie(v.verb, v.host, v.place.first, v.place.second, v.stamp, v.limits, v.room, v.orders, v.is_for_rows,
-                    v.file);
+                    v.file, v.rows);
   }
 };
 

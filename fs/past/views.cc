@@ -143,7 +143,7 @@ Task<Result<PastNodes>> PastViews::children(PastNode parent, std::string name, s
   // A program may hold the folder open. It must not see what is written after the directory got other rights.
   for (auto& layer : parent.layers) {
     if (parent.kind == PastKind::kAt || layer.until_ns != kNeverNs) continue;
-    auto now = co_await reader_.folder(layer.id, least_ns);
+    auto now = co_await reader_.part(layer.id, kOwnRow, least_ns);
     if (!now) co_return pass(std::move(now));
     if (layer.removed_ns != kNeverNs && (*now)->place().life.removed) continue;  // its later versions are guarded
     if (!(*now)->versions("").empty() && (*now)->rights_at(kNeverNs).since_ns > layer.since_ns)
@@ -164,7 +164,8 @@ Task<Result<PastNodes>> PastViews::children(PastNode parent, std::string name, s
 }
 
 Task<Result<PastNode>> PastViews::top(PastNode::Kind kind, std::string name, std::int64_t time_ns, Bytes snapshot) {
-  auto folder = co_await reader_.folder(snapshot, top_, kind == PastKind::kAt ? time_ns : 0);
+  auto reading = kind == PastKind::kAt ? reader_.folder(snapshot, top_, time_ns) : reader_.part(top_, kOwnRow, 0);
+  auto folder = co_await reading;
   if (!folder) co_return pass(std::move(folder));
   auto rights = (*folder)->versions("").empty() ? PastRights{} : (*folder)->rights_at(time_ns);
   if (rights.attributes.owner_set == Hlc{}) rights.attributes.uid = uid_, rights.attributes.gid = gid_;
@@ -216,7 +217,10 @@ Task<Result<PastNodes>> PastViews::of_top(const PastNode& parent, const std::str
 Task<Result<PastNodes>> PastViews::of_folder(const PastNode& parent, const std::string& name, std::int64_t least_ns) {
   std::map<std::string, std::vector<Named>> names;
   for (const auto& layer : parent.layers) {
-    auto folder = co_await reader_.folder(parent.snapshot, layer.id, least_ns);
+    const bool is_one_row = parent.snapshot.empty() && !name.empty() && !parse_sibling_name(name);
+    auto reading =
+        is_one_row ? reader_.part(layer.id, name, least_ns) : reader_.folder(parent.snapshot, layer.id, least_ns);
+    auto folder = co_await reading;
     if (!folder) co_return pass(std::move(folder));
     for (const auto& row : rows_for(**folder, name)) {
       for (auto& one : names_in_view(parent, **folder, row)) {
@@ -310,7 +314,9 @@ Task<Result<PastNodes>> PastViews::subfolder(const PastNode& parent, const std::
     const auto id = one.shown.entry.directory_id;
     if (one.shown.entry.type != FileType::kDirectory || is_local(id)) continue;
     if (std::ranges::count(out.layers, id, &PastNode::Layer::id) != 0) continue;
-    auto folder = co_await reader_.folder(parent.snapshot, id, least_ns);
+    const bool is_of_now = parent.kind != PastKind::kAt && one.record->fate == Fate::kLive;
+    auto reading = is_of_now ? reader_.part(id, kOwnRow, least_ns) : reader_.folder(parent.snapshot, id, least_ns);
+    auto folder = co_await reading;
     if (!folder) co_return pass(std::move(folder));
     const auto& place = (*folder)->place();
     const bool has_moved_on = place.now() != nullptr && !place.is_at(one.layer.id, one.record->name);
@@ -365,7 +371,7 @@ Task<Result<PastNodes>> PastViews::of_bases(const PastNode& parent, const std::s
   const auto& layer = parent.layers.front();
   if (name.empty() || layer.until_ns != kNeverNs) co_return PastNodes();
   const NamePlace place{layer.id, parent.record.name};
-  auto folder = co_await reader_.folder(layer.id, least_ns);
+  auto folder = co_await reader_.part(layer.id, place.second, least_ns);
   if (!folder) co_return pass(std::move(folder));
   std::map<std::string, Shown> live;
   const auto names = (*folder)->names_at(place.second, kNeverNs);

@@ -43,10 +43,23 @@ Task<Result<FolderPtr>> Archive::folder(const DirectoryId& id, const State& stat
   co_return folders_.at(key);
 }
 
+Task<Result<FolderPtr>> Archive::part(const DirectoryId& id, const std::string& name, const State& state) {
+  if (!state.snapshot.empty() || folders_.contains({id, Bytes()})) co_return co_await folder(id, state);
+  const NamePlace key{id, name};
+  if (!parts_.contains(key)) {
+    auto read = co_await reader_.part(id, name, 0);
+    if (!read) co_return read;
+    parts_.emplace(key, *read);
+    ++names_read_;
+  }
+  co_return parts_.at(key);
+}
+
 bool Archive::trim() {
   if (names_read_ < most_names_) return false;
   names_read_ = 0;
   make_room_();
+  parts_.clear();
   std::erase_if(folders_, [](const auto& one) { return one.second.use_count() == 1; });
   std::erase_if(live_files_, [this](const auto& one) { return !folders_.contains({one.first, Bytes()}); });
   return true;
@@ -55,7 +68,7 @@ bool Archive::trim() {
 Task<Result<Things>> Archive::row(const NamePlace& place, const State& state) {
   Things out;
   if (place.second.empty() || place.second.starts_with('/')) co_return out;
-  auto read = co_await folder(place.first, state);
+  auto read = co_await part(place.first, place.second, state);
   if (!read) co_return pass(std::move(read));
   auto names = state.is_removed ? (*read)->removed(place.second)
                                 : (*read)->names_at(place.second, state.time_ns, /*with_gaps=*/true);
@@ -113,6 +126,20 @@ Task<Result<std::map<std::string, Thing>>> Archive::all(const DirectoryId& id, c
   co_return out;
 }
 
+Task<Result<std::map<std::string, Thing>>> Archive::some(const DirectoryId& id,
+                                                         const std::optional<std::set<std::string>>& names,
+                                                         const State& state) {
+  if (!names) co_return co_await all(id, state);
+  std::map<std::string, Thing> out;
+  for (const auto& name : *names) {
+    const NamePlace place{id, name};
+    auto one = co_await find(place, state);
+    if (!one) co_return pass(std::move(one));
+    if (*one) out.emplace(name, std::move(**one));
+  }
+  co_return out;
+}
+
 Task<Result<std::optional<Thing>>> Archive::find(const NamePlace& name, const State& state) {
   auto things = co_await row(name, state);
   if (!things) co_return pass(std::move(things));
@@ -132,13 +159,13 @@ Task<Result<std::optional<Thing>>> Archive::find(const NamePlace& name, const St
 Task<Result<std::vector<std::pair<NamePlace, const PastVersion*>>>> Archive::steps_to(const NamePlace& place,
                                                                                       const PastVersion& file,
                                                                                       std::int64_t time_ns) {
-  auto here = co_await folder(place.first, kPresent);
+  auto here = co_await part(place.first, place.second, kPresent);
   if (!here) co_return pass(std::move(here));
   std::vector<std::pair<NamePlace, const PastVersion*>> out;
   for (const auto& kept : (*here)->versions(place.second)) {
     const auto& trace = kept.second;
     if (trace.fate != Fate::kTrace || trace.went_ns <= time_ns) continue;
-    auto there = co_await folder(trace.from.first, kPresent);
+    auto there = co_await part(trace.from.first, trace.from.second, kPresent);
     if (!there) co_return pass(std::move(there));
     const auto& versions = (*there)->versions(trace.from.second);
     const auto& moved = versions.contains(kept.first) ? versions.find(kept.first)->second : trace;
@@ -152,7 +179,7 @@ Task<Result<std::optional<Thing>>> Archive::before_moves(const Thing& thing, std
   std::vector<std::pair<NamePlace, const PastVersion*>> left;
   if (thing.is_directory()) {
     if (is_local(thing.id())) co_return std::nullopt;
-    auto own = co_await folder(thing.id(), kPresent);
+    auto own = co_await part(thing.id(), kOwnRow, kPresent);
     if (!own) co_return pass(std::move(own));
     for (const auto& move : (*own)->place().moves) left.emplace_back(NamePlace(move.parent, move.name), nullptr);
   } else {
@@ -178,14 +205,13 @@ Task<Result<std::optional<Thing>>> Archive::before_moves(const Thing& thing, std
   co_return std::nullopt;
 }
 
-bool Archive::has_live(const DirectoryId& id, const PastFolder& folder, const FileId& file) {
-  const auto [known, is_new] = live_files_.try_emplace(id);
-  for (auto it = folder.rows().begin(); is_new && it != folder.rows().end(); ++it) {
-    for (const auto& [event, record] : it->second) {
-      if (record.fate == Fate::kLive && !it->first.empty()) known->second.insert(entry_in(record).file_id);
-    }
+Task<Result<bool>> Archive::has_live(const DirectoryId& id, const FileId& file) {
+  if (!live_files_.contains(id)) {
+    auto read = co_await reader_.live_files(id);
+    if (!read) co_return pass(std::move(read));
+    live_files_.emplace(id, std::move(*read));
   }
-  return known->second.contains(file);
+  co_return live_files_.at(id).contains(file);
 }
 
 /// A restore may have brought the file back under any of its names, so this follows moves in both directions.
@@ -198,10 +224,10 @@ Task<Result<bool>> Archive::is_alive(const Thing& old, const DirectoryId& near) 
     const auto place = left.back();
     left.pop_back();
     if (!seen.insert(place).second) continue;
-    auto read = co_await folder(place.first, kPresent);
-    if (!read) co_return pass(std::move(read));
-    if (has_live(place.first, **read, old.id())) co_return true;
-    read = co_await reader_.snapshots().with_ends(old.record->snapshot, place, *read);
+    auto is_live = co_await has_live(place.first, old.id());
+    if (is_live.value_or(true)) co_return is_live;
+    auto read = co_await part(place.first, place.second, kPresent);
+    if (read) read = co_await reader_.snapshots().with_ends(old.record->snapshot, place, *read);
     if (!read) co_return pass(std::move(read));
     const auto& versions = (*read)->versions(place.second);
     // A snapshot does not note the saves by which editors give a file other ids.

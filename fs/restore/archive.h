@@ -41,10 +41,16 @@ class Archive {
 
   // The caller keeps all arguments until a call ends.
   Task<Result<FolderPtr>> folder(const DirectoryId& id, const State& state);
+  /// Does the same, but may leave rows out as PastReader::part() does.
+  Task<Result<FolderPtr>> part(const DirectoryId& id, const std::string& name, const State& state);
   /// Returns all names of one row, with the siblings of a linked file, and with gaps.
   Task<Result<Things>> row(const NamePlace& place, const State& state);
   /// Does the same for a whole directory, by name.
   Task<Result<std::map<std::string, Thing>>> all(const DirectoryId& id, const State& state);
+  /// Does the same for these names, or for all if there is no set.
+  Task<Result<std::map<std::string, Thing>>> some(const DirectoryId& id,
+                                                  const std::optional<std::set<std::string>>& names,
+                                                  const State& state);
   Task<Result<std::optional<Thing>>> find(const NamePlace& name, const State& state);
   /// Returns `thing` as it was at that time, if it has come to its name by renames since.
   Task<Result<std::optional<Thing>>> before_moves(const Thing& thing, std::int64_t time_ns);
@@ -59,13 +65,14 @@ class Archive {
   Task<Result<std::vector<std::pair<NamePlace, const PastVersion*>>>> steps_to(const NamePlace& place,
                                                                                const PastVersion& file,
                                                                                std::int64_t time_ns);
-  bool has_live(const DirectoryId& id, const PastFolder& folder, const FileId& file);
+  Task<Result<bool>> has_live(const DirectoryId& id, const FileId& file);
 
   PastReader& reader_;
   const NodeId host_;
   const std::function<void()> make_room_;
   const std::size_t most_names_;
   std::map<std::pair<DirectoryId, Bytes>, FolderPtr> folders_;
+  std::map<NamePlace, FolderPtr> parts_;
   std::map<DirectoryId, std::set<FileId>> live_files_;
   std::size_t names_read_ = 0;  // since trim() has last forgotten some
 };

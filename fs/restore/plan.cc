@@ -146,7 +146,7 @@ bool Planner::may_bring(const Spot& spot, const Wanted& one) {
 }
 
 Task<Result<std::shared_ptr<Planner::Folder>>> Planner::open(const DirectoryId& id) {
-  auto read = co_await archive.folder(id, kPresent);
+  auto read = co_await archive.part(id, kOwnRow, kPresent);
   if (!read) co_return pass(std::move(read));
   co_return std::make_shared<Folder>(Folder{id, rights_in(**read, id, kNeverNs).attributes});
 }
@@ -211,7 +211,7 @@ Task<Result<Unit>> Planner::bring_directory(Spot spot, const Wanted& one) {
   const bool is_new = !spot.now;
   if (is_new && !may_bring(spot, one)) co_return Unit{};
   const auto id = is_new ? one.id() : spot.now->id();
-  auto read = co_await archive.folder(id, kPresent);
+  auto read = co_await archive.part(id, kOwnRow, kPresent);
   auto folder = co_await open(id);
   if (!read || !folder) co_return tl::unexpected(read ? folder.error() : read.error());
   if (is_new) {
@@ -268,12 +268,14 @@ Task<Result<Unit>> Planner::bring_names(Spot spot, const Wanted& one, std::share
     leave(spot, &one, "you may not read it; its owner can restore it");
     co_return Unit{};
   }
-  auto live = co_await archive.all(folder->id, kPresent);
-  if (!live) co_return pass(std::move(live));
   std::map<std::string, std::vector<Spot>> groups;  // a database comes first in its own
   std::set<std::string> names;
   const auto children = one.names();
   for (const auto& [name, child] : children) names.insert(name);
+  auto asked = one.only;
+  if (asked) asked->insert(names.begin(), names.end());
+  auto live = co_await archive.some(folder->id, asked, kPresent);
+  if (!live) co_return pass(std::move(live));
   for (const auto& [name, thing] : *live) {
     if (wanted.time_ns && (!one.only || one.only->contains(name))) names.insert(name);
   }

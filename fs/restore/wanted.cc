@@ -144,7 +144,7 @@ Task<Result<Unit>> WantedFinder::enter(Wanted& folder, Way& way, const std::stri
     if (!id) continue;
     if (is_local(*id)) co_return fail(Errc::kNotFound, kLocalHasNoPast);
     const auto& state = is_then ? state_ : kPresent;
-    auto read = co_await archive_.folder(*id, state);
+    auto read = co_await archive_.part(*id, name, state);
     if (!read) co_return pass(std::move(read));
     folder.rights = rights_in(**read, *id, state.time_ns);
     if (!Permission(user_, *id, folder.rights.attributes).allows(X_OK)) co_return fail(Errc::kAccess, kClosedAbove);
@@ -156,7 +156,7 @@ Task<Result<Unit>> WantedFinder::enter(Wanted& folder, Way& way, const std::stri
 /// Checks the rights that the directory has now, wherever it is.
 Task<Result<bool>> WantedFinder::may_enter(const Thing& folder) {
   if (is_local(folder.id())) co_return true;
-  auto read = co_await archive_.folder(folder.id(), kPresent);
+  auto read = co_await archive_.part(folder.id(), kOwnRow, kPresent);
   if (!read) co_return pass(std::move(read));
   const auto attributes = rights_in(**read, folder.id(), kNeverNs).attributes;
   PastNode node{.kind = PastNode::Kind::kAt, .entry = {.uid = attributes.uid}, .layers = {{folder.id()}}};
@@ -229,7 +229,7 @@ Task<Result<Unit>> WantedFinder::take_path(Wanted& parent, const Way& way, const
   if (!*found && !(way.is_known && call_.is_exact())) co_return fail(Errc::kNotFound, kNoVersion);
   parent.is_complete = way.is_known;
   if (!directory) co_return Unit{};
-  auto read = co_await archive_.folder(*directory, state_);
+  auto read = co_await archive_.part(*directory, old_stem, state_);
   if (!read) co_return pass(std::move(read));
   parent.is_complete = knows_all_of(**read);
   if (*found && (*read)->names_at((*found)->place.second, state_.time_ns).size() > 1)
@@ -253,7 +253,7 @@ Task<Result<Unit>> WantedFinder::take_path(Wanted& parent, const Way& way, const
 /// Whether the owner's last version under that name has other rights. No other user may take such a change back.
 Task<Result<bool>> WantedFinder::has_later_rights(const Wanted& one) {
   if (one.is_directory() || acts_as(user_, one.entry.uid) || call_.is_for_copy()) co_return false;
-  auto read = co_await archive_.folder(one.keeper(), kPresent);
+  auto read = co_await archive_.part(one.keeper(), one.record->name, kPresent);
   const NamePlace row{one.keeper(), one.record->name};
   if (read) read = co_await past_.reader().snapshots().with_ends(state_.snapshot, row, *read);
   if (!read) co_return pass(std::move(read));
@@ -269,7 +269,8 @@ Task<Result<bool>> WantedFinder::has_later_rights(const Wanted& one) {
 /// Applies the checks of the folder .kinfs, and fills a directory.
 Task<Result<Unit>> WantedFinder::judge(Wanted& one, bool is_listed) {
   const auto home = one.is_directory() ? one.id() : one.keeper();
-  auto read = co_await archive_.folder(home, state_);
+  auto reading = one.is_directory() || one.body ? archive_.folder(home, state_) : archive_.part(home, kOwnRow, state_);
+  auto read = co_await reading;
   if (!read) co_return pass(std::move(read));
   if (one.record == nullptr) {
     one.obstacle = kNoVersion;
@@ -379,16 +380,15 @@ Task<Result<Unit>> WantedFinder::take_names(Wanted& folder, DirectoryId id) {
 }
 
 Task<Result<Unit>> WantedFinder::take_removed(Wanted& folder, DirectoryId id) {
-  auto read = co_await archive_.folder(id, kPresent);
-  auto live = co_await archive_.all(id, kPresent);
-  auto gone = co_await archive_.all(id, state_);
+  auto live = co_await archive_.some(id, folder.only, kPresent);
+  auto gone = co_await archive_.some(id, folder.only, state_);
+  auto read = co_await archive_.part(id, kOwnRow, kPresent);
   if (!read || !live || !gone) co_return tl::unexpected(!read ? read.error() : live ? gone.error() : live.error());
   if (!folder.only) removals_.known_since_ns = std::max(removals_.known_since_ns, (*read)->known_since_ns());
   for (const auto* all : std::array{&*live, &*gone}) {
     for (const auto& named : *all) {
       const auto& name = named.first;
       auto one = wanted_in(folder, name, named.second);
-      if (folder.only && !folder.only->contains(name)) continue;
       if (one.is_directory() && is_local(one.id())) {
         auto told = co_await pass_over_local(folder, one);
         if (!told) co_return told;
@@ -429,7 +429,7 @@ Task<Result<Unit>> WantedFinder::drop_stale_logs(Wanted& folder, const std::map<
     if (found == folder.children.end() || found->second.record == nullptr || !is_logged_database(found->second, log))
       continue;
     const auto& database = found->second;
-    auto read = co_await archive_.folder(database.keeper(), kPresent);
+    auto read = co_await archive_.part(database.keeper(), database.record->name, kPresent);
     if (!read) co_return pass(std::move(read));
     log.is_log = true;
     log.is_stale = !is_log_of(log, database, (*read)->versions(database.record->name));

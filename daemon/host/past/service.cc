@@ -21,6 +21,22 @@ constexpr std::int64_t kPastLookMs = 250;
 constexpr std::int64_t kSweepRetryMs = 10'000;
 constexpr std::size_t kPastPage = 256;
 
+/// Returns the records for a page of PastQuestion::Verb::kList.
+Result<std::vector<fs::PastVersion>> page_for(const fs::PastQuestion& question, History& history) {
+  if (question.rows.empty()) return history.versions(question.place, question.stamp + 1, kPastPage);
+  std::vector<fs::PastVersion> out;
+  for (const auto& row : question.rows) {
+    if (row < question.place.second) continue;
+    auto some =
+        history.versions({question.place.first, row}, row == question.place.second ? question.stamp + 1 : 0, kPastPage);
+    if (!some) return some;
+    const bool may_have_more = !some->empty() && some->back().name == row;
+    std::ranges::copy_if(*some, std::back_inserter(out), [&](const fs::PastVersion& one) { return one.name == row; });
+    if (may_have_more) break;
+  }
+  return out;
+}
+
 }  // namespace
 
 PastService::PastService(History& history, cluster::Node& node, Client& client, fs::Env& env, PeerCalls& calls,
@@ -147,7 +163,7 @@ std::int64_t PastService::known_since_ns(const fs::DirectoryId& id) const {
 }
 
 Result<std::vector<fs::PastVersion>> PastService::list(const fs::PastQuestion& question) {
-  auto page = history_.versions(question.place, question.stamp + 1, kPastPage);
+  auto page = page_for(question, history_);
   if (!page) return pass(std::move(page));
   for (auto& record : *page) record.abridge();
   const auto known_ns = known_since_ns(question.place.first);
