@@ -10,7 +10,15 @@ void NameIndex::begin(const DirectoryId& id, Moment now) { directories_.try_empl
 
 void NameIndex::add(const RowId& id) {
   const auto it = directories_.find(id.directory);
-  if (it != directories_.end() && it->second.keys.insert(sort_key(id.name)).second) ++names_;
+  if (it == directories_.end()) return;
+  const auto [key, is_new] = it->second.keys.insert(sort_key(id.name));
+  it->second.listed.insert(*key);
+  if (is_new) ++names_;
+}
+
+void NameIndex::hide(const RowId& id) {
+  if (const auto it = directories_.find(id.directory); it != directories_.end())
+    it->second.listed.erase(sort_key(id.name));
 }
 
 void NameIndex::covered(const DirectoryId& id, Moment sent, const Bytes& from, const Bytes& next) {
@@ -27,7 +35,9 @@ void NameIndex::prune(const DirectoryId& id, const Bytes& from, const Bytes& nex
   auto& keys = it->second.keys;
   names_ -= keys.size();
   for (auto key = keys.lower_bound(from); key != keys.end() && (next.empty() || *key < next);) {
-    key = is_absent({id, std::string(name_of(*key))}) ? keys.erase(key) : std::next(key);
+    const bool goes = is_absent({id, std::string(name_of(*key))});
+    if (goes) it->second.listed.erase(*key);
+    key = goes ? keys.erase(key) : std::next(key);
   }
   names_ += keys.size();
 }
@@ -35,6 +45,10 @@ void NameIndex::prune(const DirectoryId& id, const Bytes& from, const Bytes& nex
 const NameIndex::Keys* NameIndex::whole(const DirectoryId& id) const {
   const auto it = directories_.find(id);
   return it != directories_.end() && it->second.is_whole ? &it->second.keys : nullptr;
+}
+
+const NameIndex::Keys* NameIndex::listed(const DirectoryId& id) const {
+  return whole(id) != nullptr ? &directories_.at(id).listed : nullptr;
 }
 
 void NameIndex::make_room() {

@@ -23,6 +23,8 @@ class NameIndex {
   void begin(const DirectoryId& id, Moment now);
   /// The daemon has this row, or may have it.
   void add(const RowId& id);
+  /// The row, which was added, is followed, and has only markers. That holds until the next add().
+  void hide(const RowId& id);
   /// A page that was asked for at `sent` has added all names with sort keys from `from` up to `next`. An empty `next`
   /// is the end of the directory. The directory is whole once its pages have come without a gap.
   void covered(const DirectoryId& id, Moment sent, const Bytes& from, const Bytes& next);
@@ -31,13 +33,15 @@ class NameIndex {
              const std::function<bool(const RowId&)>& is_absent);
   /// Returns the names of a whole directory; else null.
   const Keys* whole(const DirectoryId& id) const;
+  /// Does the same, but leaves out the hidden rows. So a listing does not pass the markers of removed files.
+  const Keys* listed(const DirectoryId& id) const;
   /// Forgets directories while there are too many names.
   void make_room();
 
  private:
   struct Directory {
     Moment since;
-    Keys keys;
+    Keys keys, listed;
     Bytes known_below;  // all names with lower sort keys are in `keys`
     bool is_whole = false;
   };

@@ -24,6 +24,8 @@ std::size_t bytes_of(const RowState& state) {
   return bytes;
 }
 
+bool is_shared_marker(const Version& version) { return version.tombstone && own_host_of(version) == kAllHosts; }
+
 }  // namespace
 
 std::size_t RowHash::operator()(const RowId& id) const {
@@ -89,6 +91,7 @@ RowPtr RowCache::store(const RowId& id, Row row, const Source& source) {
   state->own_put = source.own_put;
   state->asked_us = source.asked_us;
   state->view = view_of(state->row, id.name, client_.host(), client_.host_id());
+  if (state->is_followed && std::ranges::all_of(state->row.versions, is_shared_marker)) names_.hide(id);
   slot = state;
   rows_.put(id, std::move(kept), bytes_of(*state));
   return state;
@@ -236,7 +239,7 @@ void RowCache::paged(const DirectoryId& id, Moment sent, const Bytes& from, cons
 }
 
 std::optional<DirectoryPage> RowCache::page(const DirectoryId& id, const Bytes& from) const {
-  const auto* names = names_.whole(id);
+  const auto* names = names_.listed(id);
   if (names == nullptr || !trust_.holds()) return std::nullopt;
   DirectoryPage out;
   auto key = names->lower_bound(from);

@@ -86,7 +86,8 @@ class RowCache {
   void pass_begins(const DirectoryId& id);
   /// All rows of `page`, which begins at sort key `from` and was asked for at `sent`, are stored.
   void paged(const DirectoryId& id, Moment sent, const Bytes& from, const DirectoryPage& page);
-  /// Returns the rows from sort key `from` on, without the place; nullopt unless they are all followed.
+  /// Returns the rows from sort key `from` on, without the place and those of removed files; nullopt unless they are
+  /// all followed.
   std::optional<DirectoryPage> page(const DirectoryId& id, const Bytes& from) const;
 
  private:
