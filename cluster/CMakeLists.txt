@@ -33,7 +33,8 @@ add_library(kinfs_core STATIC
             core/rows/value_patches.cc
             core/members/bans.cc core/members/heartbeat.cc core/members/membership.cc core/members/transition.cc
             core/members/inviter.cc core/members/old_shares.cc core/members/volume_table.cc core/upkeep/clones.cc
-            core/admission/admission.cc core/admission/deferred_messages.cc)
+            core/admission/admission.cc core/admission/deferred_messages.cc
+            core/leases/write_lender.cc core/rows/stream.cc)
 target_include_directories(kinfs_core PUBLIC ${cluster_ROOT})
 target_link_libraries(kinfs_core PUBLIC kinfs_client PRIVATE fmt::fmt spdlog::spdlog)
 
@@ -41,6 +42,9 @@ target_link_libraries(kinfs_core PUBLIC kinfs_client PRIVATE fmt::fmt spdlog::sp
 add_library(kinfs_codec STATIC wire/codec.cc wire/codec_encode.cc wire/invitation.cc)
 target_link_libraries(kinfs_codec PUBLIC kinfs_core PRIVATE fmt::fmt)
 kinfs_proto(kinfs_codec cluster/wire wire)
+
+add_library(kinfs_queue STATIC queue/put_queue.cc queue/queue_client.cc)
+target_link_libraries(kinfs_queue PUBLIC kinfs_codec PRIVATE fmt::fmt)
 
 # Sockets.
 find_package(nlohmann_json REQUIRED)
@@ -51,9 +55,9 @@ add_library(kinfs_cluster STATIC
             net/awake_clock.cc net/pause_watch.cc
             net/lane.cc net/lane_cipher.cc net/lanes.cc net/dialler.cc net/interfaces.cc
             net/shared_port.cc net/disk_question.cc)
-target_link_libraries(kinfs_cluster PUBLIC kinfs_codec PRIVATE zmq crypto spdlog::spdlog fmt::fmt Threads::Threads
+target_link_libraries(kinfs_cluster PUBLIC kinfs_queue PRIVATE zmq crypto spdlog::spdlog fmt::fmt Threads::Threads
                       nlohmann_json::nlohmann_json)
 
-kinfs_precompile(core kinfs_core kinfs_codec kinfs_cluster)
+kinfs_precompile(core kinfs_core kinfs_codec kinfs_queue kinfs_cluster)
 
 add_subdirectory(client/library)

@@ -27,9 +27,10 @@ target_sources(kinfs_host PRIVATE host/past/return_log.cc host/past/lending.cc h
 target_sources(kinfs_host PRIVATE host/tree/pins.cc host/tree/pin_keeper.cc host/tree/tree_fetcher.cc
                host/tree/use_log.cc host/tree/use_keeper.cc host/tree/folder_choices.cc host/tree/choice_keeper.cc)
 target_sources(kinfs_host PRIVATE host/tree/local_surveyor.cc host/past/removals.cc host/status/backups.cc)
+target_sources(kinfs_host PRIVATE host/queue_reader.cc)
 target_sources(kinfs_host PRIVATE host/tree/exclude_keeper.cc host/tree/exclude_search.cc host/tree/exclude_writer.cc)
 target_include_directories(kinfs_host PUBLIC ${daemon_ROOT})
-target_link_libraries(kinfs_host PUBLIC kinfs_core kinfs_past kinfs_settle kinfs_text kinfs_watch fmt::fmt
+target_link_libraries(kinfs_host PUBLIC kinfs_queue kinfs_past kinfs_settle kinfs_text kinfs_watch fmt::fmt
                       PRIVATE spdlog::spdlog)
 
 add_library(kinfs_daemon STATIC serve/admin.cc serve/daemon.cc serve/feed_server.cc serve/local_node.cc

@@ -52,7 +52,7 @@ struct RowPut {
   /// The state that the writer has seen, without the versions that it supersedes (see superseding()). Empty when it has
   /// seen none.
   Row base;
-  /// New versions, their dots unset; normally one, none to discard only.
+  /// New versions; normally one, none to discard only. Their dots are unset, but for those of a put ahead.
   std::vector<Version> add;
   /// For each of `add`, the sequence of this client's previous event on this row, if that is known to be in `base`; 0
   /// when there was none in this boot. Empty: the events vouch for none before them (CausalContext), which is always
@@ -131,6 +131,17 @@ class Client {
   /// are synced then, also if an exclusive put is refused.
   virtual Task<Result<PutResult>> put(VolumeId volume, Bytes partition_key, std::vector<RowPut> rows,
                                       PutOptions options) = 0;
+  /// Whether put_ahead() is likely to work now.
+  virtual bool may_put_ahead() { return false; }
+  /// Answers a put at once, and has it carried out later, before all further puts of this client. It outlasts the end
+  /// of this process and of the daemon. `known` are the present states of the rows, which the caller follows
+  /// (changes()). Takes `rows` away, unless it returns nullopt: then nothing was done, and the caller must use put().
+  virtual std::optional<PutResult> put_ahead(VolumeId /*volume*/, const Bytes& /*partition_key*/,
+                                             std::vector<RowPut>& /*rows*/, const std::vector<const Row*>& /*known*/) {
+    return std::nullopt;
+  }
+  /// Ends when all earlier puts ahead have come as far as put() would have brought them.
+  virtual Task<Result<Unit>> flush() { co_return Unit{}; }
   /// Ends when W owners have the block (or as many as can be reached).
   virtual Task<Result<Unit>> put_block(BlockKey key, SharedBytes bytes, PutOptions options) = 0;
   /// The same, and hosts may save work by the patch and the checksum.

@@ -27,12 +27,14 @@ struct GetRequest {
   Bytes sort_key;
   std::uint32_t r = 0;       // owners that must answer, or the result is degraded; 0: the cluster's R
   bool wants_lease = false;  // more reads follow, so the node takes read leases
+  bool passes_queue = false;  // the asker owns the queue, and no put there changes the answer
 };
 struct ScanRequest {
   VolumeId volume{};
   Bytes partition_key;
   Bytes from;
   ScanLimit limit;
+  bool passes_queue = false;  // see GetRequest
 };
 /// The limit for a row with all of its versions. A put that makes a row larger is refused; repairs and discards are
 /// not, nor are changes of files that make no further sibling.
@@ -45,6 +47,9 @@ struct PutRequest {
   /// Exclusive puts of these rows often meet, so the first owner in reach coordinates all of them. A contest between
   /// coordinators may end in doubt, and leave a gap in the row's context. Not sent: it is for the daemon's own puts.
   bool is_contested = false;
+  /// It comes from the queue of a mount (cluster/queue/put_queue.h), so a program has been told that it is done. Not
+  /// sent.
+  bool is_queued = false;
 
   /// Whether this is a commit (rows/commit.h). On the wire, a block that has a patch goes without its bytes.
   bool has_blocks() const {
@@ -128,10 +133,24 @@ struct ChangesRequest {
   ClientId client{};
   std::uint64_t after = 0;
   bool wants_lease = false;
+  bool wants_queue = false;  // the mount puts ahead if it may
+};
+/// Asks for the puts in the queue to be done. Answered with a PutResult without rows. A daemon that does not have the
+/// queue answers at once.
+struct FlushRequest {
+  bool is_urgent = false;  // else more puts may gather for a moment
+};
+/// The terms on which a mount may put ahead. If the dots are undated, all counters have that mark.
+struct QueueTerms {
+  ClientId owner{};
+  Dot first;                       // the next dot of the node
+  std::uint64_t end = 0;           // the counters below it are reserved
+  std::uint64_t vouches_from = 0;  // see DotSource; it holds for all rows
+  Hlc clock_limit;                 // see Horizon::limit()
 };
 using Request = std::variant<GetRequest, ScanRequest, PutRequest, PutBlockRequest, GetBlockRequest, UsageRequest,
                              AdminRequest, AdmitRequest, SyncBlocksRequest, ChangeMemberRequest, VolumesRequest,
-                             HoldTreesRequest, ChangesRequest, LockCall>;
+                             HoldTreesRequest, ChangesRequest, LockCall, FlushRequest>;
 
 struct BlockStored {
   bool degraded = false;
@@ -429,10 +448,13 @@ struct LockVote {
 struct AskLease {
   std::vector<NodeId> circle;  // all nodes that the sender asks, ascending
   bool with_sum = false;
+  bool wants_writes = false;  // it asks for the write lease too
+  bool recalls = false;       // it asks for no lease, but for the receiver to give the write lease back
 };
 struct LeaseGrant {
   std::uint64_t term = 0;             // stays the same while leases follow each other without a gap
   std::optional<Digest128> sum = {};  // over all rows of the sender
+  bool has_writes = false;            // the write lease comes with it
 };
 
 /// An event in the own row of a directory (unchecked_openings.h).

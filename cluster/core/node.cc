@@ -42,6 +42,15 @@ bool is_routine(const Request& request) {
          std::holds_alternative<UsageRequest>(request);
 }
 
+bool uses_rows_of_files(const Request& request) {
+  const auto is_of_files = [](const auto& one) {
+    if constexpr (requires { one.partition_key; }) return one.volume == kVolumeHome;
+    if constexpr (requires { one.wants_lease; }) return one.wants_lease;
+    return false;
+  };
+  return std::visit(is_of_files, request);
+}
+
 /// A change of members may wait for a host for weeks. The return of that host wakes the node.
 bool members_can_change(const NodeParts& node) {
   if (!node.membership.known()) return true;
@@ -81,6 +90,7 @@ Result<void> Node::start(Time now) {
   node.lock_voter.start(/*is_new=*/!*stored);
   node.leases.start();
   node.gate.start();
+  node.lender.start();
   if (auto started = node.journal.start(); !started) return started;
   node.sums.start();
   node.anti_entropy.start();
@@ -134,14 +144,42 @@ void Node::receive(Message message, Time now) {
   node.deferred.add(std::move(message));
 }
 
-void Node::request(std::uint64_t client, Request request, std::uint32_t ttl_ms, Time now) {
+void Node::request(std::uint64_t client, Request request, std::uint32_t ttl_ms, Time now, bool is_for_program) {
   auto& node = *parts_;
   node.begin_round(now);
   if (!is_routine(request)) node.run.rest.work(node.run.now.mono_ms);
   const Asker asker{true, client, {}, 0, node.run.now.mono_ms + ttl_ms};
-  if (auto error = node.admission.refusal(request)) return node.net.answer(node.run.new_id(), asker, std::move(*error));
-  route(node, asker, std::move(request));
+  const auto serve = [&node, asker](Request& what) {
+    if (auto error = node.admission.refusal(what)) return node.net.answer(node.run.new_id(), asker, std::move(*error));
+    route(node, asker, std::move(what));
+  };
+  if (!is_for_program || !uses_rows_of_files(request)) return serve(request);
+  if (std::holds_alternative<PutRequest>(request) && node.feed.wants_queue()) node.leases.want_writes();
+  if (!node.lender.recalls()) return serve(request);
+  node.lender.wait(std::bind_front(serve, std::move(request)));
 }
+
+std::optional<ClientId> Node::queue_owner() const {
+  const bool takes_puts = !is_sealed() && !parts_->membership.serves_nothing();
+  return takes_puts ? parts_->feed.queue_owner() : std::nullopt;
+}
+
+std::optional<QueueTerms> Node::lend_dots() {
+  constexpr std::uint64_t kRoomForQueue = 16 << 20;  // for its puts, with their history and their hints
+  auto& node = *parts_;
+  const auto owner = queue_owner();
+  if (!owner || is_full() || node.disk.store.usage().room_for_rows < kRoomForQueue) return {};
+  // The mount must know of all that others have put through this node.
+  const bool is_settled = node.feed.has_heard_all(*owner) && node.puts.are_all_of(*owner) && node.forwarder.size() == 0;
+  if (!is_settled && !node.disk.dots.is_lent()) return {};
+  auto terms = node.disk.dots.lend(/*is_undated=*/!node.horizon.can_date());
+  if (!terms) return {};
+  terms->owner = *owner;
+  terms->clock_limit = node.horizon.limit();
+  return terms;
+}
+
+void Node::take_dots_back() { parts_->disk.dots.take_back(); }
 
 void Node::synced(std::uint64_t token, Time now) {
   parts_->begin_round(now);
@@ -185,6 +223,7 @@ void Node::tick(Time now) {
   node.heartbeat.tick();
   node.contacts.tick();
   node.gate.tick();
+  node.lender.tick();
   node.reads.tick();
   node.net.calls.tick();
   node.puts.tick();
@@ -247,6 +286,7 @@ std::vector<Effect> Node::take_effects() {
   while (effects.empty()) {
     auto next = node.claims.next();
     if (!next) next = node.gate.next();
+    if (!next) next = node.lender.next();
     if (!next) break;
     node.begin_round(node.run.now);
     next();
@@ -396,6 +436,7 @@ RoomView Node::room() const {
   return out;
 }
 void Node::pin(std::optional<std::set<Bytes>> files, std::uint64_t bytes) { parts_->room.pin(std::move(files), bytes); }
+void Node::pin_more(const Bytes& file_id) { parts_->room.pin_more(file_id); }
 bool Node::is_pinned(const Bytes& file_id) const { return parts_->room.is_pinned(file_id); }
 void Node::set_files_in_use(std::optional<FileRanks> files) { parts_->room.set_files_in_use(std::move(files)); }
 void Node::set_selective(bool is_selective) { parts_->room.set_selective(is_selective); }

@@ -41,8 +41,8 @@ class Node {
   /// Takes a message of another node.
   void receive(Message message, Time now);
   /// Takes a request of a client; the Reply to it names `client`. Answers an AdminRequest with kUnsupported: the daemon
-  /// serves these itself.
-  void request(std::uint64_t client, Request request, std::uint32_t ttl_ms, Time now);
+  /// serves these itself. `is_for_program`: it is no work of the daemon, so it recalls a write lease.
+  void request(std::uint64_t client, Request request, std::uint32_t ttl_ms, Time now, bool is_for_program = false);
   /// The Sync with that token is done.
   void synced(std::uint64_t token, Time now);
   /// Whether the node still waits for the Sync with that token. When the disk failed to sync, ask before trying again.
@@ -66,6 +66,14 @@ class Node {
   Result<bool> meet(NodeId inviter);
   /// Returns the effects of the last input, which the runner must carry out in order.
   std::vector<Effect> take_effects();
+
+  // These serve the queue of a mount (cluster/queue/put_queue.h), and have no effects.
+  /// Returns the mount that may put ahead now.
+  std::optional<ClientId> queue_owner() const;
+  /// Returns the terms for its queue, unless that must be closed. The node then makes no dots of its own, until
+  /// take_dots_back(). It must get all puts of the queue before that.
+  std::optional<QueueTerms> lend_dots();
+  void take_dots_back();
 
   NodeId self() const;
   std::vector<PeerView> peers() const;
@@ -135,8 +143,10 @@ class Node {
   void set_sealed(bool is_sealed);
   bool is_sealed() const;
   /// Sets the ids of the files whose blocks are never evicted. nullopt: they are unknown, and nothing is evicted.
-  /// `bytes`: the sum of their sizes. This call and the next four have no effects.
+  /// `bytes`: the sum of their sizes. This call and the next five have no effects.
   void pin(std::optional<std::set<Bytes>> files, std::uint64_t bytes);
+  /// Adds one to them, if they are known.
+  void pin_more(const Bytes& file_id);
   bool is_pinned(const Bytes& file_id) const;
   /// Sets the ids of the files that go only for a write that waits, the highest number first. nullopt: as for pin().
   void set_files_in_use(std::optional<FileRanks> files);

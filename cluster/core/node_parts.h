@@ -10,6 +10,7 @@
 #include "cluster/core/effects/dot_reservation.h"
 #include "cluster/core/leases/change_feed.h"
 #include "cluster/core/leases/write_gate.h"
+#include "cluster/core/leases/write_lender.h"
 #include "cluster/core/locks/lock_coordinator.h"
 #include "cluster/core/members/bans.h"
 #include "cluster/core/members/heartbeat.h"
@@ -58,6 +59,7 @@ struct NodeParts : Core {
   LeaseHolder leases{{run, ring, disk, net}, anti_entropy};
   ChangeFeed feed{{run, ring, disk, net}, leases};
   WriteGate gate{{run, ring, disk, net}, feed};
+  WriteLender lender{{run, ring, net}};
   Claims claims;
   SaveWatch saves;
   Outbox outbox{{run, ring, backlog, effects, net}, saves};
@@ -65,12 +67,14 @@ struct NodeParts : Core {
   Replication replication{{run, ring, disk, effects, net}, outbox, gate};
   Journal journal{{run, ring, disk, backlog, effects, net}, saves};
   Carrier carrier{{run, ring, disk, backlog, effects}, replica, journal, [this] { return room.lacks_room(); }};
+  Stream stream{{run, ring, backlog, effects, net}, replication};
   PutCoordinator puts{{run, ring, disk, backlog, guards, effects, net},
                       replication,
                       claims,
                       horizon,
                       journal,
                       saves,
+                      stream,
                       [this](const Asker& asker, PutRequest r) { forwarder.put(asker, std::move(r)); }};
   Forwarder forwarder{{run, ring, net}, anti_entropy, [this](const Asker& asker, PutRequest r) {
                         puts.put(asker, std::move(r), true);

@@ -173,6 +173,12 @@ enum class PlantedBug : std::uint32_t {
   kServeUnfilled,         // a host that nobody gives the data takes itself for complete
   kTrustIncomplete,       // two hosts that lack rows make each other complete
   kForgetUncompared,      // a new server or disk reclaims blocks before it has met each laptop
+  kForgetQueue,           // a start drops the puts that are in the queue of a mount
+  kReadPastQueue,         // a read does not wait for them
+  kFlushAtOnce,           // they go to the other owners although earlier ones are not confirmed
+  kSkipRecall,            // a host serves its programs while another one has the write lease
+  kForgetWriteLease,      // it does so after a start
+  kGiveBackEarly,         // the holder gives the write lease back before the other owners have its puts
   // The simulator's mounts have these (tests/sim/mount_bugs.h).
   kDropSiblings,    // a put discards all versions that its mount knows
   kLoseMoved,       // a save under the old name of a moved file discards that file

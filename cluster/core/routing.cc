@@ -82,6 +82,16 @@ void take(NodeParts& node, const Message& message, WriteBlock& block) {
   node.replica.write_block(message, block);
 }
 
+/// The daemon holds a recall back until the puts of its queue are done (daemon/host/queue_reader.h).
+void take(NodeParts& node, const Message& message, const AskLease& ask) {
+  if (ask.recalls) node.leases.give_writes_back();
+  auto grant = ask.recalls ? LeaseGrant{} : node.gate.grant(message, ask);
+  if (!grant) return;
+  grant->has_writes = ask.wants_writes && !node.feed.has_leases() &&
+                      node.lender.lend(message.from, /*is_idle=*/node.admission.under_way() == 0);
+  node.net.send(node.run.new_id(), message.from, message.id, kReadLeaseMs, *grant);
+}
+
 }  // namespace
 
 void route(NodeParts& node, Message& message) {
@@ -128,7 +138,7 @@ void serve(NodeParts& node, Message& message) {
                  [&](ListTrees& b) { node.reclaimer.list_trees(message, b); },
                  [&](Reclaim& b) { node.reclaimer.reclaim(message, b); },
                  [&](ListNeeds& b) { node.inventory.list_needs(message, b); },
-                 [&](AskLease& b) { node.gate.grant(message, b); },
+                 [&](AskLease& b) { take(node, message, b); },
                  [&](CheckOpenings& b) { node.opening_check.answer(message, b); },
                  [&](LockCall& b) { node.locks.vote(message.from, message.id, b); },
                  [&](WriteRowsReply& b) {
@@ -167,6 +177,7 @@ void route(NodeParts& node, const Asker& asker, Request request) {
                    node.feed.ask(asker, r);
                    node.gate.mount_has_asked();
                  },
+                 [&](FlushRequest&) { node.stream.flush(asker); },
                  [&](LockCall& r) { node.locks.ask(asker, std::move(r)); },
                  [&](AdmitRequest& r) { node.membership.admit(asker, std::move(r)); },
                  [&](ChangeMemberRequest& r) {

@@ -81,6 +81,7 @@ struct LimitCheck {
   }
   std::optional<Error> operator()(const UsageRequest&) const { return std::nullopt; }
   std::optional<Error> operator()(const ChangesRequest&) const { return std::nullopt; }
+  std::optional<Error> operator()(const FlushRequest&) const { return std::nullopt; }
   std::optional<Error> operator()(const AdminRequest&) const { return std::nullopt; }
   std::optional<Error> operator()(const AdmitRequest&) const { return std::nullopt; }
   std::optional<Error> operator()(const ChangeMemberRequest&) const { return std::nullopt; }
@@ -202,6 +203,7 @@ void SocketClient::Impl::count(const Request& request) {
     ++sent_.puts;
     sent_.put_rows += put->rows.size();
   }
+  if (const auto* flush = std::get_if<FlushRequest>(&request)) sent_.flushes += flush->is_urgent ? 1 : 0;
   sent_.gets += std::holds_alternative<GetRequest>(request);
   sent_.scans += std::holds_alternative<ScanRequest>(request);
   sent_.blocks_put += std::holds_alternative<PutBlockRequest>(request);
@@ -348,7 +350,7 @@ void SocketClient::Impl::expire() {
 // --- The interface ---
 
 SocketClient::SocketClient(SocketClientOptions options, std::mutex& strand)
-    : RequestClient(options.client, options.host, options.boot),
+    : QueueClient(options.client, options.host, options.boot),
       impl_(std::make_unique<Impl>(std::move(options), strand, clock())) {}
 SocketClient::~SocketClient() = default;
 
@@ -403,6 +405,12 @@ void SocketClient::unwatch() { impl_->unwatch(); }
 
 std::int64_t SocketClient::wall_ms() { return EventLoop::wall_ms(); }
 
+std::shared_ptr<PutQueue> SocketClient::find_queue() {
+  return PutQueue::open_file(PutQueue::path_beside(impl_->options_.socket_path));
+}
+
+bool SocketClient::has_daemon() const { return impl_->is_at_home(); }
+
 bool SocketClient::roams() const { return impl_->roams_; }
 
 NodeId SocketClient::host_id() const { return impl_->host_id_; }
@@ -412,7 +420,7 @@ bool SocketClient::is_elsewhere() const { return impl_->is_away(); }
 
 SocketClient::Counters SocketClient::counters() const {
   const auto& s = impl_->sent_;
-  return {s.gets, s.scans, s.puts, s.put_rows, s.blocks_put, s.blocks_got, s.went_over, s.came_back};
+  return {s.gets, s.scans, s.puts, s.put_rows, s.blocks_put, s.blocks_got, s.flushes, s.went_over, s.came_back};
 }
 
 }  // namespace kinfs::cluster

@@ -27,8 +27,8 @@
 #include <optional>
 #include <string>
 
-#include "cluster/core/requests/request_client.h"
 #include "cluster/net/pause_watch.h"
+#include "cluster/queue/queue_client.h"
 
 namespace kinfs::cluster {
 
@@ -46,7 +46,7 @@ struct SocketClientOptions {
   std::optional<NodeId> host_id = {};  // in place of the id of the daemon's host
 };
 
-class SocketClient : public RequestClient {
+class SocketClient : public QueueClient {
  public:
   /// Fails with kUnavailable when there is no daemon at the path now, and with kInvalid when there cannot be one.
   static Result<std::unique_ptr<SocketClient>> connect(SocketClientOptions options, std::mutex& strand);
@@ -79,6 +79,7 @@ class SocketClient : public RequestClient {
   /// Requests sent to a daemon since start, by kind.
   struct Counters {
     std::uint64_t gets = 0, scans = 0, puts = 0, put_rows = 0, blocks_put = 0, blocks_got = 0;
+    std::uint64_t flushes = 0;                   // of the queue, for which a caller has waited
     std::uint64_t went_over = 0, came_back = 0;  // connections to other hosts' daemons; returns to the own one
   };
   Counters counters() const;
@@ -90,6 +91,8 @@ class SocketClient : public RequestClient {
   SocketClient(SocketClientOptions options, std::mutex& strand);
   Task<Answer> ask(Request request) override;
   std::int64_t wall_ms() override;
+  std::shared_ptr<PutQueue> find_queue() override;
+  bool has_daemon() const override;
 
   PauseWatch pauses_;
   std::int64_t missed_ms_ = 0;

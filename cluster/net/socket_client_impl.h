@@ -47,10 +47,11 @@ struct SocketClient::Impl {
   std::atomic<std::uint64_t> detours_{0}, connections_{0};
   struct {
     std::atomic<std::uint64_t> gets{0}, scans{0}, puts{0}, put_rows{0}, blocks_put{0}, blocks_got{0};
-    std::atomic<std::uint64_t> went_over{0}, came_back{0};
+    std::atomic<std::uint64_t> flushes{0}, went_over{0}, came_back{0};
   } sent_;
 
   bool is_away() const { return away_; }
+  bool is_at_home() const { return writer_.has_value(); }
 
  private:
   enum : std::uint64_t { kWakeEvent, kTimerEvent, kSocketEvent, kTrialEvent, kLineEvent, kMonitorEvent, kWatchedEvent };

@@ -13,13 +13,14 @@ class ClientDecoder : public FieldDecoder {
     switch (in.kind_case()) {
       case wire::Request::kGet: {
         auto& get = *in.mutable_get();
-        return GetRequest{VolumeId{get.volume()}, key(get.mutable_partition_key()), key(get.mutable_sort_key()),
-                          get.r(), get.wants_lease()};
+        return GetRequest{VolumeId{get.volume()},      key(get.mutable_partition_key()),
+                          key(get.mutable_sort_key()), get.r(),
+                          get.wants_lease(),           get.passes_queue()};
       }
       case wire::Request::kScan: {
         auto& scan = *in.mutable_scan();
         return ScanRequest{VolumeId{scan.volume()}, key(scan.mutable_partition_key()), key(scan.mutable_from()),
-                           limit(scan.limit())};
+                           limit(scan.limit()), scan.passes_queue()};
       }
       case wire::Request::kPut:
         return put(*in.mutable_put());
@@ -49,7 +50,10 @@ class ClientDecoder : public FieldDecoder {
       case wire::Request::kHoldTrees:
         return hold_trees(*in.mutable_hold_trees());
       case wire::Request::kChanges:
-        return ChangesRequest{ClientId{in.changes().client()}, in.changes().after(), in.changes().wants_lease()};
+        return ChangesRequest{ClientId{in.changes().client()}, in.changes().after(), in.changes().wants_lease(),
+                              in.changes().wants_queue()};
+      case wire::Request::kFlush:
+        return FlushRequest{in.flush().is_urgent()};
       case wire::Request::kLock:
         return lock_call(*in.mutable_lock());
       case wire::Request::KIND_NOT_SET:
@@ -138,7 +142,7 @@ class ClientDecoder : public FieldDecoder {
       for (const auto& bytes : r.add()) {
         if (error()) break;
         put.add.push_back(taken(decode_version(bytes)));
-        require(put.add.back().dot == Dot{}, "a new version that has a dot already");
+        require(put.add.back().dot.counter < kMaxSequenceNumber, "a dot with a number far too large");
         require(put.add.back().event.sequence != 0, "a new version without an event");
         require(put.add.back().event.sequence < kMaxSequenceNumber, "an event with a number far too large");
       }

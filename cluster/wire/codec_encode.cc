@@ -135,11 +135,13 @@ struct BodyWriter {
     out->mutable_get()->set_sort_key(in.sort_key);
     out->mutable_get()->set_r(in.r);
     out->mutable_get()->set_wants_lease(in.wants_lease);
+    out->mutable_get()->set_passes_queue(in.passes_queue);
   }
   void operator()(wire::Request* out, const ScanRequest& in) {
     auto* scan = out->mutable_scan();
     put_partition(scan, in);
     scan->set_from(in.from);
+    scan->set_passes_queue(in.passes_queue);
     put(scan->mutable_limit(), in.limit);
   }
   void operator()(wire::Request* out, const PutRequest& in) {
@@ -210,7 +212,9 @@ struct BodyWriter {
     out->mutable_changes()->set_client(static_cast<std::uint64_t>(in.client));
     out->mutable_changes()->set_after(in.after);
     out->mutable_changes()->set_wants_lease(in.wants_lease);
+    out->mutable_changes()->set_wants_queue(in.wants_queue);
   }
+  void operator()(wire::Request* out, const FlushRequest& in) { out->mutable_flush()->set_is_urgent(in.is_urgent); }
 
   // --- answers ---
   void operator()(wire::Answer* out, const Error& in) { put(out->mutable_failure(), in); }
@@ -522,10 +526,13 @@ struct BodyWriter {
   void operator()(wire::NodeHeader* out, const LockCall& in) { put(out->mutable_lock(), in); }
   void operator()(wire::NodeHeader* out, const AskLease& in) {
     out->mutable_ask_lease()->set_with_sum(in.with_sum);
+    out->mutable_ask_lease()->set_wants_writes(in.wants_writes);
+    out->mutable_ask_lease()->set_recalls(in.recalls);
     for (const auto node : in.circle) out->mutable_ask_lease()->add_circle(raw(node));
   }
   void operator()(wire::NodeHeader* out, const LeaseGrant& in) {
     out->mutable_lease_grant()->set_term(in.term);
+    out->mutable_lease_grant()->set_has_writes(in.has_writes);
     if (in.sum) out->mutable_lease_grant()->set_sum(Bytes(bytes_view(*in.sum)));
   }
   void operator()(wire::NodeHeader* out, const CheckOpenings& in) {

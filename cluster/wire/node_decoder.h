@@ -88,9 +88,10 @@ class NodeDecoder : public ClientDecoder {
   Body upkeep_body(wire::NodeHeader& in) {
     switch (in.body_case()) {
       case wire::NodeHeader::kAskLease:
-        return AskLease{nodes(in.ask_lease().circle()), in.ask_lease().with_sum()};
+        return AskLease{nodes(in.ask_lease().circle()), in.ask_lease().with_sum(), in.ask_lease().wants_writes(),
+                        in.ask_lease().recalls()};
       case wire::NodeHeader::kLeaseGrant:
-        return LeaseGrant{in.lease_grant().term(), known(in.lease_grant().sum())};
+        return LeaseGrant{in.lease_grant().term(), known(in.lease_grant().sum()), in.lease_grant().has_writes()};
       case wire::NodeHeader::kCheckOpenings:
         return check_openings(*in.mutable_check_openings());
       case wire::NodeHeader::kCheckOpeningsReply:

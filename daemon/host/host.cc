@@ -47,6 +47,29 @@ void drop_checksums(cluster::Request& request) {
   }
 }
 
+/// Returns the state that the queue must reach before the request is served; nullopt: it does not matter.
+std::optional<QueueReader::Until> awaited_by(const cluster::Request& request) {
+  using enum QueueReader::Until;
+  if (const auto* flush = std::get_if<cluster::FlushRequest>(&request)) return flush->is_urgent ? kDone : kDoneSoon;
+  if (std::holds_alternative<cluster::PutRequest>(request)) return kClosed;
+  const auto* get = std::get_if<cluster::GetRequest>(&request);
+  const auto* scan = std::get_if<cluster::ScanRequest>(&request);
+  const bool reads = (get != nullptr && !get->passes_queue) || (scan != nullptr && !scan->passes_queue);
+  if (reads || std::holds_alternative<cluster::AdminRequest>(request)) return kTaken;
+  return std::nullopt;
+}
+
+/// The same for a message.
+std::optional<QueueReader::Until> awaited_by(const cluster::Body& body) {
+  using enum QueueReader::Until;
+  if (const auto* ask = std::get_if<cluster::AskLease>(&body)) return ask->recalls ? kGivenUp : kTaken;
+  if (const auto* forward = std::get_if<cluster::Forward>(&body))
+    return std::holds_alternative<cluster::PutRequest>(forward->request) ? kClosed : kTaken;
+  using cluster::ComparePartitions, cluster::ReadPage, cluster::ReadRow, cluster::WriteRows;
+  return cluster::is_one_of<ReadRow, ReadPage, WriteRows, ComparePartitions>(body) ? std::optional(kTaken)
+                                                                                   : std::nullopt;
+}
+
 }  // namespace
 
 Host::Host(HostConfig config, Store& store, Platform& platform)
@@ -59,7 +82,14 @@ Host::Host(HostConfig config, Store& store, Platform& platform)
       history_(config_.services == HostConfig::Services::kAll ? std::make_unique<History>(store) : nullptr),
       runner_(node_, store, platform,
               {std::bind_front(&Host::apply, this), std::bind_front(&Host::answer, this),
-               std::bind_front(&Host::block_saved, this)}) {}
+               std::bind_front(&Host::block_saved, this)}),
+      queue_(
+          node_, platform,
+          [this](cluster::Request request, Reply reply) {
+            Asked asked{Caller::kAdmin, std::move(request), kTimeoutMs, std::move(reply)};
+            dispatch(asked);
+          },
+          std::move(config_.queue), config_.node.bug) {}
 
 Host::~Host() {
   while (!services_.empty()) services_.pop_back();
@@ -132,28 +162,49 @@ const Command* Host::command_of(const cluster::Request& request) const {
 }
 
 void Host::serve(Caller caller, cluster::Request request, std::uint32_t ttl_ms, Reply reply, std::uint64_t connection) {
-  const auto rule = rule_of(request, command_of(request));
-  if (!may_call(rule.access, caller)) return reply(refusal_of(rule, caller, config_.name, config_.socket));
-  if (caller == Caller::kRemoteClient) drop_checksums(request);
-  if (rule.when == Command::When::kAtOnce || caller == Caller::kRemoteClient)
-    return dispatch(caller, std::move(request), ttl_ms, std::move(reply), connection);
-  fresh_answers_.ask(
-      node_, platform_.now(), ttl_ms,
-      std::bind_front(&Host::dispatch, this, caller, std::move(request), ttl_ms, std::move(reply), connection));
+  admit({caller, std::move(request), ttl_ms, std::move(reply), connection});
 }
 
-void Host::dispatch(Caller caller, cluster::Request request, std::uint32_t ttl_ms, Reply reply,
-                    std::uint64_t connection) {
-  auto* asked = std::get_if<cluster::AdminRequest>(&request);
-  if (asked == nullptr) {
-    const auto number = ++last_number_;
-    waiting_[number] = {std::move(reply), platform_.now().mono_ms + ttl_ms};
-    return runner_.request(number, std::move(request), ttl_ms);
+void Host::admit(Asked asked) {
+  const auto rule = rule_of(asked.request, command_of(asked.request));
+  if (!may_call(rule.access, asked.caller))
+    return asked.reply(refusal_of(rule, asked.caller, config_.name, config_.socket));
+  if (asked.caller == Caller::kRemoteClient) drop_checksums(asked.request);
+  if (rule.when == Command::When::kAtOnce || asked.caller == Caller::kRemoteClient) return pass_queue(asked);
+  const auto ttl_ms = asked.ttl_ms;
+  fresh_answers_.ask(node_, platform_.now(), ttl_ms, [this, asked = std::move(asked)]() mutable { pass_queue(asked); });
+}
+
+/// Serves a request after the puts that programs have made before it.
+void Host::pass_queue(Asked& asked) {
+  const auto until = awaited_by(asked.request);
+  const bool is_flush = std::holds_alternative<cluster::FlushRequest>(asked.request);
+  if (!until || (queue_.reaches(*until) && !is_flush)) {
+    dispatch(asked);
+  } else {
+    queue_.wait(*until, [this, until, is_flush, asked = std::move(asked)](const Result<bool>& degraded) mutable {
+      // A disk that takes no writes can still be read.
+      const bool is_command = std::holds_alternative<cluster::AdminRequest>(asked.request);
+      if (!degraded && !is_command && (until != QueueReader::Until::kTaken || degraded.error().code == Errc::kBusy))
+        return asked.reply(degraded.error());
+      is_flush ? asked.reply(PutResult{.degraded = *degraded}) : dispatch(asked);
+    });
   }
-  if (const auto* command = command_of(request))
-    return command->handler({.arguments = std::move(asked->arguments), .caller = caller, .connection = connection},
-                            reply);
-  reply(Error{Errc::kUnsupported, fmt::format("this kinfsd knows no command {:?}", asked->command)});
+  queue_.go_on();
+}
+
+void Host::dispatch(Asked& asked) {
+  auto* admin = std::get_if<cluster::AdminRequest>(&asked.request);
+  if (admin == nullptr) {
+    const auto number = ++last_number_;
+    waiting_[number] = {std::move(asked.reply), platform_.now().mono_ms + asked.ttl_ms};
+    return runner_.request(number, std::move(asked.request), asked.ttl_ms, asked.is_for_program);
+  }
+  const auto* command = command_of(asked.request);
+  if (command == nullptr)
+    return asked.reply(Error{Errc::kUnsupported, fmt::format("this kinfsd knows no command {:?}", admin->command)});
+  command->handler({.arguments = std::move(admin->arguments), .caller = asked.caller, .connection = asked.connection},
+                   asked.reply);
 }
 
 void Host::answer(std::uint64_t number, cluster::Answer answer) {
@@ -161,6 +212,19 @@ void Host::answer(std::uint64_t number, cluster::Answer answer) {
 }
 
 void Host::receive(cluster::Message message) {
+  auto until = awaited_by(message.body);
+  if (until == QueueReader::Until::kGivenUp && config_.node.bug == cluster::PlantedBug::kGiveBackEarly)
+    until = QueueReader::Until::kClosed;
+  // Only a recall must wait. The node refuses a put while its dots are lent.
+  if (!until || queue_.reaches(*until) || until != QueueReader::Until::kGivenUp) {
+    deliver(message);
+  } else {
+    queue_.wait(*until, [this, message = std::move(message)](const Result<bool>&) mutable { deliver(message); });
+  }
+  queue_.go_on();
+}
+
+void Host::deliver(cluster::Message& message) {
   const auto* reply = std::get_if<cluster::ForwardReply>(&message.body);
   if (reply != nullptr && peers_->answered(message.from, message.id, reply->answer)) return;
   if (!serve_peer(message)) runner_.receive(std::move(message));
@@ -185,6 +249,7 @@ void Host::synced(std::vector<std::uint64_t> tokens, Result<void> outcome) {
   tokens.erase(rest.begin(), rest.end());
   const auto given = to_answer(outcome.map([] { return Bytes(); }));
   runner_.synced(std::move(tokens), std::move(outcome));
+  queue_.go_on();
   for (const auto number : own) end_own(number, given);
 }
 
@@ -231,7 +296,11 @@ void Host::request(cluster::Request request, std::uint32_t ttl_ms, Reply reply) 
     platform_.post([this, number, shared] { end_own(number, std::move(*shared)); });
   };
   if (is_stopping_) return post(Error{Errc::kCancelled, "the daemon is stopping"});
-  serve(Caller::kAdmin, std::move(request), ttl_ms, post);
+  admit({.caller = Caller::kAdmin,
+         .request = std::move(request),
+         .ttl_ms = ttl_ms,
+         .reply = post,
+         .is_for_program = false});
 }
 
 Task<Result<Bytes>> Host::compute(Platform::Work work) {
@@ -248,11 +317,18 @@ void Host::end_own(std::uint64_t number, cluster::Answer answer) {
   if (const auto asker = own_.extract(number)) asker.mapped()(std::move(answer));
 }
 
+void Host::stop() {
+  is_stopping_ = true;
+  queue_.stop();
+}
+
 void Host::tick() {
+  queue_.tick();
   runner_.tick();
   const auto now = platform_.now();
   fresh_answers_.tick(node_, now);
   if (now.mono_ms >= sweep_ms_) end_late_requests(now.mono_ms);
+  queue_.go_on();
   for (auto& [service, due_ms] : services_) {
     if (is_stopping_ || now.mono_ms < due_ms) continue;
     // Ticks come up to kTickMs apart, so the one nearest to the due time counts.
@@ -273,7 +349,7 @@ void Host::end_late_requests(std::int64_t now_ms) {
 }
 
 std::int64_t Host::next_tick_ms() const {
-  if (!fresh_answers_.idle()) return 0;
+  if (!fresh_answers_.idle() || !queue_.idle()) return 0;
   auto next_ms = node_.next_tick_ms();
   for (const auto& [service, due_ms] : services_) {
     if (due_ms < next_ms && !service->idle()) next_ms = due_ms;
@@ -294,7 +370,7 @@ Status Host::fresh_status() {
 }
 
 bool Host::idle() const {
-  return std::ranges::all_of(services_, [](const Running& one) { return one.service->idle(); });
+  return queue_.idle() && std::ranges::all_of(services_, [](const Running& one) { return one.service->idle(); });
 }
 
 void Host::close() {

@@ -17,6 +17,7 @@
 
 #include "daemon/host/fresh_answers.h"
 #include "daemon/host/peer_calls.h"
+#include "daemon/host/queue_reader.h"
 #include "daemon/host/runner.h"
 #include "daemon/host/service.h"
 
@@ -45,6 +46,7 @@ struct HostConfig {
   ClientId client{};  // of the services' puts; no other client has it, nor had it before
   std::string name;
   std::string socket;  // of the daemon, for refusals
+  std::shared_ptr<cluster::PutQueue> queue = nullptr;  // of the last run, if the store has lost nothing since
 };
 
 class Host final : public NodeAccess {
@@ -78,8 +80,8 @@ class Host final : public NodeAccess {
 
   // --- ending ---
   /// Stops the services, so that the requests under way can end.
-  void stop() { is_stopping_ = true; }
-  bool has_requests() const { return !waiting_.empty(); }
+  void stop();
+  bool has_requests() const { return !waiting_.empty() || !queue_.idle(); }
   /// Ends all coroutines of the services. Call it before the host goes, and give it no input afterwards.
   void close();
 
@@ -124,14 +126,25 @@ class Host final : public NodeAccess {
   Service& adopt(std::unique_ptr<Service> service);
   /// Returns the row of an AdminRequest; null if there is none.
   const Command* command_of(const cluster::Request& request) const;
-  void dispatch(Caller caller, cluster::Request request, std::uint32_t ttl_ms, Reply reply, std::uint64_t connection);
+  struct Asked {
+    Caller caller;
+    cluster::Request request;
+    std::uint32_t ttl_ms;
+    Reply reply;
+    std::uint64_t connection = 0;
+    bool is_for_program = true;  // else for a service
+  };
+  void admit(Asked asked);
+  void pass_queue(Asked& asked);
+  void dispatch(Asked& asked);
+  void deliver(cluster::Message& message);
   bool serve_peer(const cluster::Message& message);
   Result<void> apply(Batch& batch);
   void answer(std::uint64_t number, cluster::Answer answer);
   void end_own(std::uint64_t number, cluster::Answer answer);
   void end_late_requests(std::int64_t now_ms);
 
-  const HostConfig config_;
+  HostConfig config_;
   Store& store_;
   Platform& platform_;
   const std::unique_ptr<DamageLog> damage_;
@@ -139,6 +152,7 @@ class Host final : public NodeAccess {
   std::unique_ptr<RowIndex> index_;   // null with Services::kNone
   std::unique_ptr<History> history_;  // null without Services::kAll
   Runner runner_;
+  QueueReader queue_;
   std::vector<Running> services_;
   std::map<std::string_view, Command> commands_;
   PeerCalls* peers_ = nullptr;

@@ -10,6 +10,7 @@
 #include <vector>
 
 #include "cluster/core/node.h"
+#include "cluster/queue/put_queue.h"
 #include "fs/rows/env.h"
 
 namespace kinfs::daemon {
@@ -29,6 +30,10 @@ class Platform {
   virtual void fail(const Error& error) = 0;
   /// Runs `next` soon, unless the host has ended by then.
   virtual void post(std::function<void()> next) = 0;
+  /// Returns a new queue, which `owner` will find in the place of the last one.
+  virtual Result<std::shared_ptr<cluster::PutQueue>> make_queue(ClientId /*owner*/) {
+    return kinfs::fail(Errc::kUnsupported, "this host has no queue");
+  }
 
   /// Long work. It may run on another thread, so it must own all that it uses.
   using Work = std::function<Result<Bytes>()>;

@@ -70,9 +70,9 @@ void Runner::receive(cluster::Message message) {
   drain();
 }
 
-void Runner::request(std::uint64_t client, cluster::Request request, std::uint32_t ttl_ms) {
+void Runner::request(std::uint64_t client, cluster::Request request, std::uint32_t ttl_ms, bool is_for_program) {
   if (broken_) return;
-  node_.request(client, std::move(request), ttl_ms, now());
+  node_.request(client, std::move(request), ttl_ms, now(), is_for_program);
   drain();
 }
 

@@ -58,7 +58,7 @@ class Runner {
   Result<void> start();
   void receive(cluster::Message message);
   /// Outputs::reply gets the answer and `client`, unless `ttl_ms` passes first.
-  void request(std::uint64_t client, cluster::Request request, std::uint32_t ttl_ms);
+  void request(std::uint64_t client, cluster::Request request, std::uint32_t ttl_ms, bool is_for_program = false);
   void tick();
   /// Ends Platform::sync() for these tokens.
   void synced(std::vector<std::uint64_t> tokens, Result<void> outcome);

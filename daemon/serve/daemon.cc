@@ -385,12 +385,19 @@ void Daemon::Impl::make_host(cluster::NodeConfig core) {
     enforce_bans();
     transport->set_members(all);
   };
+  ends.queue_path = cluster::PutQueue::path_beside(config.socket);
+  auto queue = cluster::PutQueue::open_file(ends.queue_path);
+  // Its puts may rest on writes that the store has lost. A mount that has lived through that sends them itself.
+  if (core.last_run.empty()) {
+    if (queue) std::exchange(queue, nullptr)->retire();
+    ::unlink(ends.queue_path.c_str());
+  }
   platform.emplace(loop, *store, std::move(ends));
   CanonicalWriter w;
   w.bytes("kinfs tree care").bytes(run_file->name());
   const ClientId client{read_be64(bytes_view(md5(w.out())))};
   host.emplace(HostConfig{std::move(core), cluster::fresh_random(), HostConfig::Services::kAll, client, config.name,
-                          config.socket},
+                          config.socket, std::move(queue)},
                *store, *platform);
   node = &host->node();
 }

@@ -62,6 +62,7 @@ class LoopPlatform : public Platform {
     std::function<void(std::vector<std::uint64_t>, Result<void>)> synced;
     std::function<void(const cluster::Message&)> send = [](const cluster::Message&) {};
     std::function<void(const std::vector<Member>&)> set_members = [](const std::vector<Member>&) {};
+    std::string queue_path = {};
   };
   /// The loop and the store must outlive this object. Its destructor waits for the work that is under way.
   LoopPlatform(cluster::EventLoop& loop, Store& store, Ends ends)
@@ -75,6 +76,9 @@ class LoopPlatform : public Platform {
   void fail(const Error& error) override { ends_.fail(error); }
   void post(std::function<void()> next) override { loop_.post(std::move(next)); }
   void compute(Work work, std::function<void(Result<Bytes>)> done) override;
+  Result<std::shared_ptr<cluster::PutQueue>> make_queue(ClientId owner) override {
+    return cluster::PutQueue::make_file(ends_.queue_path, owner);
+  }
   bool sync_stalls() const { return sync_.stalls(); }
 
  private:

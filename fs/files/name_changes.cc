@@ -268,8 +268,8 @@ Task<Result<bool>> NameChanges::bury(DirectoryId id, RowId at, PlaceState before
     const auto clock = std::max(shared_.client.next_hlc(), Hlc{place.life.changed.value + 1});
     if (place.moves.empty()) place.add({Hlc{}, at.directory, at.name});
     place.life = {clock, 0, true};
-    shared_.rows.forget_directory(id);
     auto done = co_await shared_.rows.put_place_over_known(id, std::move(before), std::move(place));
+    shared_.rows.forget_directory(id);
     if (!done || *done) co_return done;
     auto now = co_await shared_.rows.place(id);
     if (!now) co_return pass(std::move(now));

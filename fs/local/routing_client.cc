@@ -90,6 +90,14 @@ Task<Result<PutResult>> RoutingClient::put(VolumeId volume, Bytes partition_key,
   return put_in_both(volume, std::move(partition_key), std::move(rows), options);
 }
 
+std::optional<PutResult> RoutingClient::put_ahead(VolumeId volume, const Bytes& partition_key,
+                                                  std::vector<RowPut>& rows, const std::vector<const Row*>& known) {
+  const auto has_local_blocks = [](const Version& one) { return one.tree && is_local_file(one.tree->file_id); };
+  const auto is_shared = [&](const RowPut& row) { return std::ranges::none_of(row.add, has_local_blocks); };
+  if (is_local(directory_in(partition_key)) || !std::ranges::all_of(rows, is_shared)) return std::nullopt;
+  return inner_.put_ahead(volume, partition_key, rows, known);
+}
+
 Task<Result<PutResult>> RoutingClient::put_in_both(VolumeId volume, Bytes partition_key, std::vector<RowPut> rows,
                                                    PutOptions options) {
   const auto directory = directory_in(partition_key);

@@ -27,6 +27,11 @@ class RoutingClient final : public Client {
   /// has rows of both volumes is not atomic, so it may only sync: it fails in the same way if it adds a version.
   Task<Result<PutResult>> put(VolumeId volume, Bytes partition_key, std::vector<RowPut> rows,
                               PutOptions options) override;
+  bool may_put_ahead() override { return inner_.may_put_ahead(); }
+  /// Takes only the rows of shared folders.
+  std::optional<PutResult> put_ahead(VolumeId volume, const Bytes& partition_key, std::vector<RowPut>& rows,
+                                     const std::vector<const Row*>& known) override;
+  Task<Result<Unit>> flush() override { return inner_.flush(); }
   Task<Result<Unit>> put_block(BlockKey key, SharedBytes bytes, PutOptions options) override;
   Task<Result<Unit>> put_new_block(NewBlock block, PutOptions options) override;
   Task<Result<bool>> sync_blocks(BlockSet blocks) override;

@@ -204,8 +204,8 @@ void log_counters(Mount& mount) {
   for (const auto& [name, count] : mount.server->counters()) requests += fmt::format(" {}={}", name, count);
   const auto sent = mount.client->counters();
   spdlog::info("requests of the kernel:{}", requests);
-  spdlog::info("round trips: gets={} scans={} puts={} (rows={}) blocks_put={} blocks_got={}", sent.gets, sent.scans,
-               sent.puts, sent.put_rows, sent.blocks_put, sent.blocks_got);
+  spdlog::info("round trips: gets={} scans={} puts={} (rows={}) blocks_put={} blocks_got={} flushes={}", sent.gets,
+               sent.scans, sent.puts, sent.put_rows, sent.blocks_put, sent.blocks_got, sent.flushes);
   spdlog::info("other hosts' daemons: went_over={} came_back={}", sent.went_over, sent.came_back);
   spdlog::default_logger()->flush();
 }
@@ -286,6 +286,8 @@ bool publish_everything(Mount& mount) {
     const auto done = cluster::wait_for(mount.strand, std::move(task));
     if (!done) spdlog::error("publishing {} files: {}", left.size(), done.error().text);
   }
+  if (const auto flushed = cluster::wait_for(mount.strand, mount.client->flush()); !flushed)
+    spdlog::warn("the last changes wait in memory for kinfsd: {}", flushed.error().text);
   const std::lock_guard lock(mount.strand);
   auto left = mount.filesystem->unpublished();
   for (auto& words : mount.filesystem->take_given_up()) left.push_back(std::move(words));
@@ -379,6 +381,7 @@ std::optional<Refusal> begin(const Options& options, Mount& mount, const Shift& 
                                client.error().text)};
   }
   mount.client = std::move(*client);
+  if (!options.writes_through) mount.client->want_queue();
   if (shift.connection < 0) {
     const auto met = cluster::wait_for(mount.strand, mount.client->admin(cluster::kReadyCommand, {}));
     if (!met && met.error().code == Errc::kFormat) return Refusal{kRefused, met.error().text};

@@ -29,6 +29,7 @@ constexpr const char* kUsageText =
     "  uid=N, gid=N  show all files as those of this user or group\n"
     "  watch=auto|all|off\n"
     "                raise inotify events for changes of other hosts: where /proc shows a watcher, always, or never\n"
+    "  writethrough  each change waits for kinfsd and the other near hosts, also while this host works alone\n"
     "  allow_other   let root and other users into a user's mount; needs user_allow_other in /etc/fuse.conf\n"
     "  fuse_debug    log every request of the kernel\n"
     "  and what mount(8) has for all file systems: ro, nosuid, nodev, noexec, noatime, _netdev, ...\n"
@@ -81,8 +82,8 @@ std::optional<Refusal> take_option(const std::string& word, Options& out) {
     return Refusal{kUsage, fmt::format("wait={}: a number of seconds is expected, such as wait=30", value)};
   }
   out.is_for_fstab |= one_of(name, {"nofail", "_netdev"}) || name.starts_with("x-systemd.");
-  if (one_of(name, {"fuse_debug", "allow_other"})) {
-    (name == "fuse_debug" ? out.debug : out.allows_others) = true;
+  if (one_of(name, {"fuse_debug", "allow_other", "writethrough"})) {
+    (name == "fuse_debug" ? out.debug : name == "allow_other" ? out.allows_others : out.writes_through) = true;
     return std::nullopt;
   }
   if (one_of(word, {"ro", "rw", "nosuid", "suid", "nodev", "dev", "noexec", "exec", "noatime", "atime", "sync", "async",

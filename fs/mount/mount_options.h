@@ -31,6 +31,7 @@ struct Options {
   std::string mount_namespace;  // empty: this one
   bool is_for_fstab = false;    // mount(8) runs this program, or an option is one of fstab
   bool is_fake = false;         // mount -f
+  bool writes_through = false;  // the mount does not put ahead
   bool allows_others = false;   // asked for; a mount of root always does
   bool foreground = false;
   bool debug = false;

@@ -74,6 +74,13 @@ Task<Result<Unit>> put_reused_anew(Client& client, VolumeId volume, Bytes partit
   co_return Unit{};
 }
 
+/// Whether no owner with these states would refuse the exclusive put.
+bool has_seen_all(const std::vector<RowPut>& puts, const std::vector<const Row*>& known) {
+  return std::ranges::equal(puts, known, [](const RowPut& put, const Row* row) {
+    return std::ranges::all_of(row->versions, [&](const Version& one) { return put.base.context.has_seen(one); });
+  });
+}
+
 }  // namespace
 
 Result<void> check_put(const RowChange& change) {
@@ -108,12 +115,16 @@ tl::unexpected<Error> refuse_put(Env& env, std::string_view name, const Error& b
 }
 
 Task<Result<PutResult>> put_checked(Client& client, Env& env, VolumeId volume, Bytes partition,
-                                    const std::vector<RowChange>& rows, PutOptions options) {
+                                    const std::vector<RowChange>& rows, PutOptions options,
+                                    std::vector<const Row*> known) {
   std::vector<RowPut> puts;
   puts.reserve(rows.size());
   for (const auto& row : rows) {
     if (const auto good = check_put(row); !good) co_return refuse_put(env, name_of(row.put.sort_key), good.error());
     puts.push_back(row.put);
+  }
+  if (known.size() == rows.size() && !options.sync && (!options.exclusive || has_seen_all(puts, known))) {
+    if (auto ahead = client.put_ahead(volume, partition, puts, known)) co_return std::move(*ahead);
   }
   auto done = co_await client.put(volume, partition, std::move(puts), options);
   for (std::size_t i = 0; done && i < done->rows.size(); ++i) {

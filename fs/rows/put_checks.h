@@ -25,8 +25,10 @@ tl::unexpected<Error> refuse_put(Env& env, std::string_view name, const Error& b
 
 /// As Client::put. If one of `rows` fails check_put(), sends none of them, and fails as refuse_put() does. `rows` must
 /// outlive the call. A version whose event a replayed machine has used before is put under a new one; the result then
-/// says that it was superseded.
+/// says that it was superseded. `known`: empty, or the present states of the rows, with which the put may go ahead
+/// (Client::put_ahead). They must live until the call first waits.
 Task<Result<PutResult>> put_checked(Client& client, Env& env, VolumeId volume, Bytes partition,
-                                    const std::vector<RowChange>& rows, PutOptions options);
+                                    const std::vector<RowChange>& rows, PutOptions options,
+                                    std::vector<const Row*> known = {});
 
 }  // namespace kinfs::fs

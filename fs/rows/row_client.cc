@@ -108,9 +108,10 @@ Task<Result<DirectoryPage>> RowClient::scan(DirectoryId id, Bytes from, Moment b
   if (!page.complete) page.next = got->rows.back().first + '\0';
   std::optional<Row> own;
   if (from_start) own.emplace();
+  if (from_start) page.place.asked = sent;
   for (auto& [key, row] : got->rows) {
     const std::string name(name_of(key));
-    if (key == place_key()) page.place = {row, merge_places(row)};
+    if (key == place_key()) page.place.row = row, page.place.place = merge_places(row);
     if (name.empty()) {
       if (key.empty() && own) own = std::move(row);
       continue;
@@ -144,9 +145,10 @@ Task<Unit> RowClient::count_subdirectories(DirectoryId id) {
 }
 
 Task<Result<PlaceState>> RowClient::place(DirectoryId id) {
+  const auto sent = fresh_.now();
   auto got = co_await client_.get(volume_, partition_key(id), place_key());
   if (!got) co_return pass(std::move(got));
-  PlaceState out{std::move(got->row), {}};
+  PlaceState out{std::move(got->row), {}, sent};
   out.place = merge_places(out.row);
   co_return out;
 }
@@ -341,15 +343,34 @@ Task<Result<std::vector<RowPtr>>> RowClient::put_over_known(DirectoryId id, std:
   co_return std::move(done->states);
 }
 
-Task<Result<PutResult>> RowClient::send(Bytes partition, const std::vector<RowChange>& rows, PutOptions options) {
-  return put_checked(client_, env_, volume_, std::move(partition), rows, options);
+Task<Result<PutResult>> RowClient::send(Bytes partition, const std::vector<RowChange>& rows, PutOptions options,
+                                        std::vector<const Row*> known) {
+  return put_checked(client_, env_, volume_, std::move(partition), rows, options, std::move(known));
+}
+
+std::vector<const Row*> RowClient::current_rows(const DirectoryId& id, const std::vector<RowChange>& rows) const {
+  static const Row none;
+  std::vector<const Row*> out;
+  for (const auto& row : rows) {
+    const RowId at{id, std::string(name_of(row.put.sort_key))};
+    const auto state = cache_.find(at);
+    if (state && is_current(*state)) {
+      out.push_back(&state->row);
+    } else if (const auto absent = cache_.absent(at, Freshness::kNow, 0); absent && is_current(*absent)) {
+      out.push_back(&none);
+    } else {
+      return {};
+    }
+  }
+  return out;
 }
 
 Task<Result<RowClient::Attempt>> RowClient::attempt(DirectoryId id, const std::vector<RowChange>& rows,
                                                     PutOptions options) {
   options.sync |= syncs_always_;
   const auto sent = fresh_.now();
-  auto done = co_await send(partition_key(id), rows, options);
+  auto sending = send(partition_key(id), rows, options, current_rows(id, rows));
+  auto done = co_await sending;
   ++puts_;
   put_into_[DirectoryHash()(id) % put_into_.size()] = fresh_.now();
   if (!done) {
@@ -413,6 +434,14 @@ RowPtr RowClient::after_put(const DirectoryId& id, const RowPut& put, const PutR
 
 Task<Result<Unit>> RowClient::put_directory(DirectoryId id, Row base, DirectoryAttributes attributes, Version version,
                                             std::optional<std::uint32_t> made_by) {
+  // Another host may have made the same directory. After one look, no absent name needs to be asked for.
+  const auto can_look = [&] { return made_by && trust_.holds() && cache_.can_follow(id, fresh_.now()); };
+  const bool looks_first = can_look() && client_.may_put_ahead();
+  if (looks_first) (void)co_await scan(id, Bytes(), Moment{});
+  std::vector<const Row*> current;
+  // An opening relies on the rows that a quorum has (cluster/core/guards/unchecked_openings.h).
+  if (const auto* own = known(id); own != nullptr && is_current(*own) && attributes.openings.empty())
+    current.push_back(&own->row);
   const auto sent = fresh_.now();
   std::vector<RowChange> rows(1);
   auto& put = rows.front().put;
@@ -421,7 +450,8 @@ Task<Result<Unit>> RowClient::put_directory(DirectoryId id, Row base, DirectoryA
   PutOptions options;
   options.sync = syncs_always_;
   options.exclusive = put.base.empty();
-  auto done = co_await send(partition_key(id), rows, options);
+  auto sending = send(partition_key(id), rows, options, std::move(current));
+  auto done = co_await sending;
   if (!done) {
     cache_.forget(id);
     co_return pass(std::move(done));
@@ -442,9 +472,9 @@ Task<Result<Unit>> RowClient::put_directory(DirectoryId id, Row base, DirectoryA
   own.versions.front().hlc = result.clocks.at(0);
   if (made_by && !syncs_always_) unsynced_.made(id, own);
   cache_.store_own(id, std::move(own), attributes, made_by ? std::optional(sent) : std::nullopt, made_by.value_or(0));
+  if (looks_first) co_return Unit{};
   if (made_by) subdirectories_.paged(id, {}, {}, known(id)->stat, sent);
-  // Another host may have made the same directory. After one look, no absent name needs to be asked for.
-  if (made_by && trust_.holds() && cache_.can_follow(id, fresh_.now())) (void)co_await scan(id, Bytes(), Moment{});
+  if (can_look()) (void)co_await scan(id, Bytes(), Moment{});
   co_return Unit{};
 }
 
@@ -476,7 +506,10 @@ Task<Result<bool>> RowClient::put_place(DirectoryId id, PlaceState before, Direc
   put.base = superseding(shown->row, dots);
   put.add.push_back(std::move(next));
   options.sync = syncs_always_;
-  auto done = co_await send(partition_key(id), rows, options);
+  std::vector<const Row*> current;
+  if (trust_.holds() && cache_.can_follow(id, before.asked)) current.push_back(&shown->row);
+  auto sending = send(partition_key(id), rows, options, std::move(current));
+  auto done = co_await sending;
   if (!done) co_return pass(std::move(done));
   co_return done->unseen.empty();
 }

@@ -138,7 +138,8 @@ class RowClient {
   RowChange removal(const RowPtr& shown, const std::string& name, const Shown& what, const std::optional<RowId>& to,
                     Step step = {}, const Shown* chosen = nullptr);
   /// As put_checked(): notes nothing in memory. For rows that no name shows, and for puts that change nothing.
-  Task<Result<PutResult>> send(Bytes partition, const std::vector<RowChange>& rows, PutOptions options);
+  Task<Result<PutResult>> send(Bytes partition, const std::vector<RowChange>& rows, PutOptions options,
+                               std::vector<const Row*> known = {});
   /// With `always`, every put returns once it is on disk at W.
   void sync_always(bool always) { syncs_always_ = always; }
 
@@ -156,6 +157,8 @@ class RowClient {
  private:
   Task<Result<bool>> put_place(DirectoryId id, PlaceState before, DirectoryPlace place, PutOptions options);
   Task<RowPtr> row_by_page(RowId id);
+  /// Returns the states of the rows; none unless all of them are current.
+  std::vector<const Row*> current_rows(const DirectoryId& id, const std::vector<RowChange>& rows) const;
   RowChange with_chosen(RowChange removal, const Shown& what, bool is_moved, const Shown* chosen);
   RowPtr after_put(const DirectoryId& id, const RowPut& put, const PutRowResult& result,
                    const RowCache::Source& source);

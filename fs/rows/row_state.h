@@ -62,6 +62,7 @@ struct DirectoryState : Known {
 struct PlaceState {
   Row row;
   DirectoryPlace place;
+  Moment asked = {};  // when it was asked for
 };
 
 struct DirectoryPage {

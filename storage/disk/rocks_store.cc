@@ -563,7 +563,8 @@ Result<void> Rocks::apply(const Batch& batch) {
     index_->seal(out, batch.meta->boot, std::bind_front(&Rocks::write_aside, this));
     write_meta(*batch.meta, meta_reader(), families_[kMeta], out);
   }
-  const bool frees = batch.makes_room() || (!room_.take(path(), 0, kBlockReserves) && shrinks_rows(batch, *this));
+  const bool frees =
+      batch.makes_room() || batch.is_promised || (!room_.take(path(), 0, kBlockReserves) && shrinks_rows(batch, *this));
   const bool is_in_reserve = frees && !batch.rows.empty() && !room_.take(path(), 0, 1);
   // A removal without its history comes even before a descent.
   if (is_in_reserve && out.GetDataSize() <= 4 * kUsualBatchBytes)

@@ -155,6 +155,7 @@ struct Batch {
   std::optional<NodeMeta> meta;
   PastEntries put_past;
   std::vector<Bytes> drop_past;
+  bool is_promised = false;  // a program has been told that it is stored, so it may use the reserve of the disk
   bool empty() const {
     return rows.empty() && erase_rows.empty() && erase_blocks.empty() && add_hints.empty() && drop_hints.empty() &&
            add_block_hints.empty() && drop_block_hints.empty() && put_refs.empty() && drop_refs.empty() &&

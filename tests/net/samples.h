@@ -68,7 +68,8 @@ inline std::vector<Request> sample_requests() {
       VolumesRequest{},
       VolumesRequest{VolumesRequest::Change::kSet, "notes", crdt::Type::kLww},
       HoldTreesRequest{VolumeId{1}, {{"file", 2, sha256("root")}, {"", 0, Digest256{}}}},
-      ChangesRequest{ClientId{7}, 1, true},
+      ChangesRequest{ClientId{7}, 1, true, true},
+      FlushRequest{true},
       ChangesRequest{ClientId{7}, 1ull << 60},
       LockCall{VolumeId{1}, "file", 7, 8, LockCall::Verb::kAwait, {{1, 2, true}, 3}, {{4, kFlockByte}}, {{{5, 6}, 9}}}};
 }
@@ -153,9 +154,10 @@ inline std::vector<Body> sample_reclaiming() {
 }
 
 inline void add_lease_and_carrier_samples(std::vector<Body>& bodies) {
-  bodies.push_back(AskLease{{NodeId{1}, NodeId{2}}, true});
+  bodies.push_back(AskLease{{NodeId{1}, NodeId{2}}, true, true});
+  bodies.push_back(AskLease{.recalls = true});
   bodies.push_back(LeaseGrant{7});
-  bodies.push_back(LeaseGrant{1ull << 60, Digest128{1, 2, 3}});
+  bodies.push_back(LeaseGrant{1ull << 60, Digest128{1, 2, 3}, true});
   bodies.push_back(CompareItemsReply{.superseded = {1, 4}});
   bodies.push_back(CheckOpenings{{{"folder", {ClientId{5}, 6, 7}}}});
   bodies.push_back(CheckOpeningsReply{{0, 3}, Digest128{1, 2, 3}, true});
@@ -303,8 +305,13 @@ struct Dump {
   }
   std::string operator()(const RowKey& v) const { return all(v.volume, v.partition_key, v.sort_key); }
 
-  std::string operator()(const GetRequest& v) const { return all(v.volume, v.partition_key, v.sort_key); }
-  std::string operator()(const ScanRequest& v) const { return all(v.volume, v.partition_key, v.from, v.limit); }
+  std::string operator()(const GetRequest& v) const {
+    return all(v.volume, v.partition_key, v.sort_key, v.passes_queue);
+  }
+  std::string operator()(const ScanRequest& v) const {
+    return all(v.volume, v.partition_key, v.from, v.limit, v.passes_queue);
+  }
+  std::string operator()(const FlushRequest& v) const { return all(v.is_urgent); }
   std::string operator()(const PutRequest& v) const { return all(v.volume, v.partition_key, v.rows, v.options); }
   std::string operator()(const PutBlockRequest& v) const { return all(v.key, v.bytes, v.options, v.patch, v.checksum); }
   std::string operator()(const GetBlockRequest& v) const { return all(v.key, v.range.offset, v.range.length); }
@@ -339,7 +346,7 @@ struct Dump {
   std::string operator()(const HoldTreesRequest& v) const { return all(v.volume, v.trees); }
   std::string operator()(const TreesHeld& v) const { return all(v.for_ms); }
   std::string operator()(const ChangesRequest& v) const {
-    return all(static_cast<std::uint64_t>(v.client), v.after, v.wants_lease);
+    return all(static_cast<std::uint64_t>(v.client), v.after, v.wants_lease, v.wants_queue);
   }
   std::string operator()(const LockRange& v) const { return all(v.first, v.last, v.is_exclusive); }
   std::string operator()(const LockWish& v) const { return all(v.range, v.ticket); }
@@ -358,8 +365,10 @@ struct Dump {
   }
   std::string operator()(const GuardRow& v) const { return all(v.key, v.row, v.tag, v.is_news); }
   std::string operator()(const GuardNote& v) const { return all(v.rows, v.assumed_run, v.taken, v.run, v.early); }
-  std::string operator()(const AskLease& v) const { return all(v.circle, v.with_sum); }
-  std::string operator()(const LeaseGrant& v) const { return all(v.term, v.sum ? Bytes(bytes_view(*v.sum)) : Bytes()); }
+  std::string operator()(const AskLease& v) const { return all(v.circle, v.with_sum, v.wants_writes, v.recalls); }
+  std::string operator()(const LeaseGrant& v) const {
+    return all(v.term, v.sum ? Bytes(bytes_view(*v.sum)) : Bytes(), v.has_writes);
+  }
   std::string operator()(const LockVote& v) const {
     return all(v.obstacle.has_value(), v.obstacle.value_or(LockRange{}), v.remembers, v.groups);
   }

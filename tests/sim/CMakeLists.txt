@@ -15,7 +15,7 @@ add_library(kinfs_simulation STATIC
 target_sources(kinfs_simulation PRIVATE verdict.cc scenario_files.cc disk_truth.cc copy_checker.cc scenario_copies.cc
                                         decay.cc cases.cc crowding.cc scenario_room.cc)
 target_sources(kinfs_simulation PRIVATE project.cc scenario_meeting.cc)
-target_sources(kinfs_simulation PRIVATE settings.cc office.cc nat_workload.cc)
+target_sources(kinfs_simulation PRIVATE settings.cc office.cc nat_workload.cc alone_workload.cc)
 target_link_libraries(kinfs_simulation PUBLIC kinfs_codec kinfs_mem_store kinfs_host kinfs_control
                       PRIVATE spdlog::spdlog)
 add_executable(kinfs-sim main.cc)
@@ -194,6 +194,8 @@ random_runs(leases --leases SEEDS 1..50 MORE_SEEDS 51..100 SEARCH 1..2000
             BUGS answer-before-holders confirm-strangers confirm-before-mounts forget-grants no-lease-margin
                  lease-from-answer lease-while-asleep small-circle renew-for-ever
             MORE_BUGS relay-before-holders skip-comparison keep-term)
+random_runs(alone --alone SEEDS 1..60 MORE_SEEDS 61..300 SEARCH 1..1000
+            BUGS forget-queue read-past-queue skip-recall forget-write-lease give-back-early MORE_BUGS flush-at-once)
 random_runs(mutex --mutex SEEDS 1..50 MORE_SEEDS 51..100 SEARCH 1..1000 MORE_BUGS contest-without-vote)
 random_runs(nat --nat SEEDS 1..20 MORE_SEEDS 21..100 SEARCH 1..200
             BUGS change-awaits-laptops laptops-own refill-from-all laptops-fill-each-other alarm-after-boot

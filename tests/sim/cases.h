@@ -18,6 +18,8 @@ enum class Case : std::uint8_t {
   kAbsentHost,
   kFullToTheEnd,
   kChangeOfFullHost,
+  kPutAheadOnLaptop,
+  kPutAheadWithLease,
 };
 
 /// Prints how many of the `runs` have reached each case. Returns false if a case was too rare.

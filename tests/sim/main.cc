@@ -16,6 +16,7 @@
 #include <thread>
 #include <vector>
 
+#include "sim/alone_workload.h"
 #include "sim/day_workload.h"
 #include "sim/document_workload.h"
 #include "sim/file_workload.h"
@@ -195,6 +196,12 @@ const std::map<std::string, PlantedBug> kBugs{
     {"serve-unfilled", PlantedBug::kServeUnfilled},
     {"trust-incomplete", PlantedBug::kTrustIncomplete},
     {"forget-uncompared", PlantedBug::kForgetUncompared},
+    {"forget-queue", PlantedBug::kForgetQueue},
+    {"read-past-queue", PlantedBug::kReadPastQueue},
+    {"flush-at-once", PlantedBug::kFlushAtOnce},
+    {"skip-recall", PlantedBug::kSkipRecall},
+    {"forget-write-lease", PlantedBug::kForgetWriteLease},
+    {"give-back-early", PlantedBug::kGiveBackEarly},
     {"leave-own-files", PlantedBug::kLeaveOwnFiles},
     {"mix-own-files", kMixOwnFiles},
     {"take-own-files", kTakeOwnFiles},
@@ -241,6 +248,7 @@ RunResult run(const RunOptions& options) {
   if (options.links) return run_links(options);
   if (options.locks) return run_locks(options);
   if (options.leases) return run_leases(options);
+  if (options.alone) return run_alone(options);
   if (options.mutex) return run_mutex(options);
   if (options.nat) return run_behind_nat(options);
   if (options.power) return run_documents(options);
@@ -285,6 +293,11 @@ int check_floors(const RunOptions& options, const Totals& totals) {
   if (options.all || options.imports) {
     fmt::print("{:.1f} confirmed lines were checked per seed; 10 are the least\n", totals.mean(totals.lines));
     return totals.seeds >= 20 && totals.mean(totals.lines) < 10 ? 1 : 0;
+  }
+  if (options.alone) {
+    const auto leased = totals.reached.count(Case::kPutAheadWithLease);
+    fmt::print("{} runs had a put ahead under the write lease; {} are the least\n", leased, totals.seeds / 2);
+    return leased < totals.seeds / 2 ? 1 : 0;
   }
   if (options.links) {
     fmt::print("{:.1f} changes were tried per seed; 40 are the least\n", totals.mean(totals.operations));
@@ -430,6 +443,8 @@ void add_kinds_of_runs(CLI::App& app, RunOptions& options) {
   app.add_flag("--links", options.links, "programs make hard links and set attributes in mounts")->excludes(files);
   app.add_flag("--locks", options.locks, "programs count under locks in mounts")->excludes(files);
   app.add_flag("--leases", options.leases, "programs look at each change of other mounts at once")->excludes(files);
+  app.add_flag("--alone", options.alone, "one host works alone and puts ahead, until trouble or a visitor comes")
+      ->excludes(files);
   app.add_flag("--mutex", options.mutex, "programs take turns by making and removing a name")->excludes(files);
   app.add_flag("--nat", options.nat, "one server, and laptops that reach only it; one is away")->excludes(files);
   app.add_option("--hosts", options.hosts, "so many in each run; roaming ones also meet away from the others")

@@ -59,6 +59,11 @@ Task<cluster::Answer> MountClient::ask(cluster::Request request) {
     if (is_local) spawn(local_->ask(request), reply);
     if (!is_local) world_.request(asked, request, static_cast<std::uint32_t>(wait_us / 1000), reply);
     auto answer = co_await answered;
+    // A power cut takes the queue, and on a real host the mount too.
+    if (std::holds_alternative<cluster::FlushRequest>(request) && world_.losses(host_) != losses_) {
+      drop_tail();
+      co_return PutResult{.degraded = true};
+    }
     detours_ += answer && asked != host_ ? 1 : 0;
     unsure_reads_ += answer && is_unsure_read(*answer) ? 1 : 0;
     const auto* error = answer ? std::get_if<Error>(&*answer) : nullptr;
@@ -75,20 +80,38 @@ Task<cluster::Answer> MountClient::ask(cluster::Request request) {
   }
 }
 
+void MountClient::show_put(VolumeId volume, const Bytes& partition_key, const std::vector<RowPut>& rows,
+                           const PutResult& done) {
+  for (std::size_t i = 0; i < done.rows.size(); ++i) {
+    auto row = rows[i].base;
+    for (std::size_t k = 0; k < rows[i].add.size(); ++k) {
+      if (const auto dot = done.rows[i].added[k]; dot != Dot{}) add_version(row, rows[i].add[k], dot);
+    }
+    shows_({volume, partition_key, rows[i].sort_key}, row);
+  }
+}
+
+std::optional<PutResult> MountClient::put_ahead(VolumeId volume, const Bytes& partition_key, std::vector<RowPut>& rows,
+                                                const std::vector<const Row*>& known) {
+  if (std::exchange(losses_, world_.losses(host_)) != losses_) drop_tail();
+  const auto meant = rows;
+  auto done = QueueClient::put_ahead(volume, partition_key, rows, known);
+  if (!done) return done;
+  ++puts_ahead_;
+  world_.reached.insert(roams() ? Case::kPutAheadOnLaptop : Case::kPutAheadWithLease);
+  unsure_puts_ += roams() ? 1 : 0;  // see World::roams()
+  show_put(volume, partition_key, meant, *done);
+  return done;
+}
+
 Task<Result<PutResult>> MountClient::put(VolumeId volume, Bytes partition_key, std::vector<RowPut> rows,
                                          PutOptions options) {
   const auto meant = rows;
   const auto extra = bugs_.spoil(partition_key, &rows);
   bugs_.judge_by_clock(wall_ms(), &rows);
-  auto done = co_await RequestClient::put(volume, partition_key, std::move(rows), options);
+  auto done = co_await QueueClient::put(volume, partition_key, std::move(rows), options);
   unsure_puts_ += !done || done->degraded;
-  for (std::size_t i = 0; done && i < done->rows.size(); ++i) {
-    auto row = meant[i].base;
-    for (std::size_t k = 0; k < meant[i].add.size(); ++k) {
-      if (const auto dot = done->rows[i].added[k]; dot != Dot{}) add_version(row, meant[i].add[k], dot);
-    }
-    shows_({volume, partition_key, meant[i].sort_key}, row);
-  }
+  if (done) show_put(volume, partition_key, meant, *done);
   if (extra && (!done || done->unseen.empty())) {
     std::vector<RowPut> more(1, extra->second);
     for (auto& version : more.front().add) version.event = next_event(), version.hlc = next_hlc();
@@ -101,7 +124,7 @@ Task<Result<PutResult>> MountClient::put(VolumeId volume, Bytes partition_key, s
 
 Task<Result<Changes>> MountClient::changes(std::uint64_t after, bool wants_lease) {
   if ((!roams() && !world_.has_leases()) || is_unmounted_) co_return Changes{};
-  auto changes = co_await RequestClient::changes(after, wants_lease);
+  auto changes = co_await QueueClient::changes(after, wants_lease);
   if (hears_from_us_ > world_.now_us()) co_await rest(world_, hears_from_us_ - world_.now_us());
   co_return changes;
 }

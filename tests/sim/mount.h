@@ -9,7 +9,7 @@
 #include <utility>
 #include <vector>
 
-#include "cluster/core/requests/request_client.h"
+#include "cluster/queue/queue_client.h"
 #include "fs/files/filesystem.h"
 #include "fs/local/routing_client.h"
 #include "fs/rows/env.h"
@@ -36,15 +36,19 @@ Result<T> run_to_end(World& world, Task<Result<T>> task) {
 
 /// Sends requests as the socket client of a mount does: to the own host and, while that gives no answer, to another
 /// near host that it reaches. The mount of a roaming host turns to no other.
-class MountClient : public cluster::RequestClient {
+class MountClient : public cluster::QueueClient {
  public:
   /// Called with each row that an answer shows, and with what this mount puts into one.
   using Shows = std::function<void(const RowKey& key, const Row& row)>;
   MountClient(World& world, std::size_t host, ClientId id, Shows shows)
-      : RequestClient(id, "host" + std::to_string(host + 1)), world_(world), host_(host), shows_(std::move(shows)) {}
+      : QueueClient(id, "host" + std::to_string(host + 1)), world_(world), host_(host), shows_(std::move(shows)) {
+    if (world.has_queues()) want_queue();
+  }
 
   Task<Result<PutResult>> put(VolumeId volume, Bytes partition_key, std::vector<RowPut> rows,
                               PutOptions options) override;
+  std::optional<PutResult> put_ahead(VolumeId volume, const Bytes& partition_key, std::vector<RowPut>& rows,
+                                     const std::vector<const Row*>& known) override;
   Task<Result<Changes>> changes(std::uint64_t after, bool wants_lease) override;
   Task<Result<LockResult>> lock(Bytes partition_key, LockCall call) override;
   bool roams() const override { return world_.roams(host_); }
@@ -60,6 +64,8 @@ class MountClient : public cluster::RequestClient {
   bool is_dead() const { return is_dead_; }
   /// Counts the puts that reached too few owners, or had no answer.
   std::uint64_t unsure_puts() const { return unsure_puts_; }
+  /// Counts the puts that were answered before the daemon had them.
+  std::uint64_t puts_ahead() const { return puts_ahead_; }
   /// Counts the reads that too few owners answered.
   std::uint64_t unsure_reads() const { return unsure_reads_; }
   /// Until then, what the daemon tells of changes stays on its way.
@@ -76,6 +82,10 @@ class MountClient : public cluster::RequestClient {
     bugs_.saw(sort_key, row);
     shows_({volume, partition_key, sort_key}, row);
   }
+  std::shared_ptr<cluster::PutQueue> find_queue() override { return world_.queue_of(host_); }
+  bool has_daemon() const override { return !is_dead_ && world_.up(host_); }
+  void tail_was_unsure() override { ++unsure_puts_; }
+  void show_put(VolumeId volume, const Bytes& partition_key, const std::vector<RowPut>& rows, const PutResult& done);
   std::size_t host_to_ask(std::size_t attempt) const;
 
   World& world_;
@@ -83,8 +93,9 @@ class MountClient : public cluster::RequestClient {
   Shows shows_;
   LocalHost* local_ = nullptr;
   MountBugs bugs_{world_.bug()};
-  std::uint64_t unsure_puts_ = 0, unsure_locks_ = 0, unsure_reads_ = 0, detours_ = 0;
+  std::uint64_t unsure_puts_ = 0, unsure_locks_ = 0, unsure_reads_ = 0, detours_ = 0, puts_ahead_ = 0;
   std::int64_t hears_from_us_ = 0;
+  std::uint64_t losses_ = 0;  // World::losses() at the last put ahead
   bool is_unmounted_ = false;
   bool is_dead_ = false;
 };

@@ -68,6 +68,12 @@ void World::Process::sync(std::uint64_t token) {
   if (survives()) later(world_.between(200, 4000), [this, token] { host_.synced({token}, disk_.sync()); });
 }
 
+Result<std::shared_ptr<cluster::PutQueue>> World::Process::make_queue(ClientId owner) {
+  auto& host = world_.hosts_[index_];
+  host.losses_before_queue = host.losses;
+  return host.queue = std::make_shared<cluster::PutQueue>(owner);
+}
+
 void World::Process::compute(Work work, std::function<void(Result<Bytes>)> done) {
   later(world_.between(100, 200'000), [work = std::move(work), done = std::move(done)] { done(work()); });
 }
@@ -85,7 +91,8 @@ Result<void> World::Process::may_put(const BlockKey& key, std::uint64_t bytes) {
 }
 
 Result<void> World::Process::apply(const Batch& batch) {
-  auto done = may_write(0, batch.rows.empty() ? 0 : 1).and_then([&] { return disk_.apply(batch); });
+  auto done =
+      may_write(0, batch.rows.empty() || batch.is_promised ? 0 : 1).and_then([&] { return disk_.apply(batch); });
   if (const auto what = world_.tracing() && !is_dead_ ? describe(batch) : ""; !what.empty())
     world_.trace(fmt::format("host{} {}{}", index_ + 1, done ? "saves" : "has no room for", what));
   if (done && world_.observer_ != nullptr) world_.observer_->saved(index_, batch);

@@ -37,6 +37,7 @@ class World::Process : private daemon::Platform, private Store {
   void sync(std::uint64_t token) override;
   void fail(const Error& error) override { world_.complaints.insert("a daemon ends: " + error.text); }
   void post(std::function<void()> next) override { later(0, std::move(next)); }
+  Result<std::shared_ptr<cluster::PutQueue>> make_queue(ClientId owner) override;
   void compute(Work work, std::function<void(Result<Bytes>)> done) override;
 
   Result<void> apply(const Batch& batch) override;

@@ -26,6 +26,7 @@ struct RunOptions {
   bool links = false;    // see link_workload.h
   bool locks = false;    // see lock_workload.h
   bool leases = false;   // see lease_workload.h
+  bool alone = false;    // see alone_workload.h
   bool mutex = false;    // see mutex_workload.h
   bool nat = false;      // see nat_workload.h
   std::size_t hosts = 0;   // see with_hosts(); 0: as the kind of run chooses

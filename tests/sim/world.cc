@@ -459,10 +459,11 @@ void World::restart(std::size_t host) {
   if (tracing()) trace(fmt::format("host{} starts", host + 1));
   using Services = daemon::HostConfig::Services;
   const ClientId client{kFirstServiceClient + host + 10'000 * h.epoch};
+  if (h.queue && h.losses_before_queue != h.losses) std::exchange(h.queue, nullptr)->retire();
   h.process = std::make_unique<Process>(
       *this, host,
       daemon::HostConfig{config_of(host), random_(), options_.has_files ? Services::kAll : Services::kNone, client,
-                         members_[host].name});
+                         members_[host].name, "", h.queue});
   h.node = &daemon_of(host).node();
   ++h.epoch;
   thefts.started(node_id(host), h.store->meta()->value_or(NodeMeta{}).bans);

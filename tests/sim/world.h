@@ -20,6 +20,7 @@
 #include "cluster/core/layout/layout.h"
 #include "cluster/core/node.h"
 #include "cluster/core/planted_bug.h"
+#include "cluster/queue/put_queue.h"
 #include "sim/cases.h"
 #include "sim/mem_store.h"
 #include "sim/theft_checker.h"
@@ -264,6 +265,12 @@ class World {
   /// The steady clock of a host.
   std::int64_t clock_us(std::size_t host) const { return hosts_[host].clock_us(now_us_); }
   bool has_leases() const { return options_.leases; }
+  /// Whether mounts put ahead where they may. The bugs of mounts (mount_bugs.h) need puts that wait.
+  bool has_queues() const { return options_.bug < PlantedBug::kDropSiblings; }
+  /// The queue that the host's daemon has made last; null after a power cut.
+  std::shared_ptr<cluster::PutQueue> queue_of(std::size_t host) const { return hosts_[host].queue; }
+  /// Counts the times that the host has lost writes, or its disk.
+  std::uint64_t losses(std::size_t host) const { return hosts_[host].losses; }
   void set_clock(std::size_t host, std::int64_t offset_ms) { hosts_[host].wall_offset_ms = offset_ms; }
   /// Ends the rest of a host, as a command does.
   void wake(std::size_t host);
@@ -300,6 +307,8 @@ class World {
     std::unique_ptr<MemStore> store = std::make_unique<MemStore>();
     std::unique_ptr<MemStore> backup;
     std::unique_ptr<Process> process;
+    std::shared_ptr<cluster::PutQueue> queue;
+    std::uint64_t losses_before_queue = 0;
     cluster::Node* node = nullptr;  // of the process
     std::uint64_t epoch = 0;   // of what was started: events of a former life are dropped
     std::uint64_t losses = 0;  // of tails and disks; the node is told of them

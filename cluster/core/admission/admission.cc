@@ -29,10 +29,11 @@ std::optional<Error> Admission::refusal(const Request& request) {
     run_.count(&Counters::refused);
     return error;
   }
+  const auto* put = std::get_if<PutRequest>(&request);
+  if ((put != nullptr && put->is_queued) || std::holds_alternative<FlushRequest>(request)) return std::nullopt;
   const bool writes = std::holds_alternative<PutRequest>(request) || std::holds_alternative<PutBlockRequest>(request);
   if (is_sealed_ && writes) return sealed_disk();
   // Only shared files have a history, so other removals are small.
-  const auto* put = std::get_if<PutRequest>(&request);
   if (put != nullptr && put->volume == kVolumeHome && disk_.store.needs_pause()) return compacting();
   return refusal_when_full();
 }

@@ -102,8 +102,23 @@ std::uint64_t DotSource::vouches_from(Shard shard, std::uint64_t last) const {
 }
 
 std::optional<Dot> DotSource::next() {
-  if (next_ >= durable_) return std::nullopt;
+  if (next_ >= durable_ || is_lent_) return std::nullopt;
   return Dot{meta_.node, next_++};
+}
+
+std::optional<QueueTerms> DotSource::lend(bool is_undated) {
+  if (next_ >= durable_) return std::nullopt;
+  is_lent_ = true;
+  const auto mark = is_undated ? Dot::kFirstUndated : 0;
+  const auto floor = std::max({meta_.counter_floor, meta_.counter_erased, std::uint64_t{1}});
+  return QueueTerms{.first = {meta_.node, mark + next_}, .end = mark + durable_, .vouches_from = mark + floor - 1};
+}
+
+bool DotSource::use_lent(const Dot& dot) {
+  const auto counter = dot.counter % Dot::kFirstUndated;
+  if (!is_lent_ || dot.node != meta_.node || counter < meta_.counter_floor || counter >= durable_) return false;
+  next_ = std::max(next_, counter + 1);
+  return true;
 }
 
 /// The range takes in the whole reservation, so that it seldom changes. No later start uses the rest of that.

@@ -61,6 +61,13 @@ class DotSource {
   void not_reserved() { moved_ = true; }
   /// Returns a new dot; nullopt while the reservation is not on disk, when the caller refuses with kBusy.
   std::optional<Dot> next();
+  /// Lends the next dots to a queue, and returns its terms but for the owner and the clock. next() gives no dot until
+  /// take_back(). Returns nullopt while too few are reserved.
+  std::optional<QueueTerms> lend(bool is_undated);
+  void take_back() { is_lent_ = false; }
+  bool is_lent() const { return is_lent_; }
+  /// A put from the queue has this dot. Returns whether this start has lent it, and it may vouch for earlier ones.
+  bool use_lent(const Dot& dot);
   /// Notes that the last dot of next() is used as an undated one. Returns a record to save if its range is new.
   std::optional<NodeMeta> note_undated();
   /// The ranges of undated dots of all nodes.
@@ -190,6 +197,7 @@ class DotSource {
   std::unordered_map<std::uint16_t, std::uint64_t> erased_;
   std::uint64_t durable_ = 0;
   std::uint64_t skipped_from_ = 0, started_at_ = 0;  // this start has passed over the counters between
+  bool is_lent_ = false;
   bool lacked_all_ = false;
   bool nothing_lost_ = false;
   std::uint64_t age_before_ = 1;     // age_ms at the start

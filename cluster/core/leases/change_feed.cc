@@ -48,6 +48,7 @@ void ChangeFeed::ask(const Asker& asker, const ChangesRequest& request) {
   mount.waiting = asker;
   mount.asked_real_ms = run_.now.real_ms();
   mount.wants_lease = run_.config.leases ? std::optional(request.wants_lease) : std::nullopt;
+  mount.wants_queue = request.wants_queue;
   if (mount.wants_lease == true) holder_.want();
   // A mount that is denied a new lease still trusts its old one.
   if (!request.wants_lease) mount.leased_until_ms = 0;
@@ -110,6 +111,20 @@ void ChangeFeed::go_on(Mount& mount) {
 
 bool ChangeFeed::has_leases() const {
   return std::ranges::any_of(mounts_, [this](const auto& entry) { return has_lease(entry.second); });
+}
+
+bool ChangeFeed::wants_queue() const {
+  return std::ranges::any_of(mounts_, [](const auto& entry) { return entry.second.wants_queue; });
+}
+
+std::optional<ClientId> ChangeFeed::queue_owner() const {
+  const auto follows = [this](const auto& entry) {
+    return entry.second.is_sole ? is_sole(entry.second) : has_lease(entry.second);
+  };
+  if (std::ranges::count_if(mounts_, follows) != 1) return std::nullopt;
+  const auto& [client, mount] = *std::ranges::find_if(mounts_, follows);
+  if (!mount.wants_queue || mount.has_gap || (!works_alone() && !holder_.has_writes())) return std::nullopt;
+  return client;
 }
 
 ChangeFeed::Marks ChangeFeed::unconfirmed(std::optional<ClientId> writer) {

@@ -37,6 +37,13 @@ class ChangeFeed : Uses<Run, const Ring, OwnDisk, Network> {
   void go_on();
 
   bool has_leases() const;
+  /// Returns the mount that may put ahead: no other one here trusts its memory, and this node decides alone, or has the
+  /// write lease.
+  std::optional<ClientId> queue_owner() const;
+  /// Whether a mount here would like to put ahead.
+  bool wants_queue() const;
+  /// Whether that mount, which follows, has confirmed all changes.
+  bool has_heard_all(ClientId client) const { return mounts_.at(client).changes.empty(); }
   /// Returns the mounts with leases, but for `writer`, that have not confirmed all changes up to now.
   Marks unconfirmed(std::optional<ClientId> writer);
   /// Whether one of these still has its lease, and has not confirmed that change.
@@ -49,6 +56,7 @@ class ChangeFeed : Uses<Run, const Ring, OwnDisk, Network> {
     std::int64_t asked_ms = 0;        // Time::mono_ms of that question, or of the answer to it
     std::int64_t asked_real_ms = 0;
     std::int64_t leased_until_ms = 0;
+    bool wants_queue = false;
     bool is_sole = false;  // as it was told last
     bool has_gap = false;  // it must be told that everything may have changed
     std::uint64_t confirmed = 0;

@@ -6,6 +6,7 @@
 namespace kinfs::cluster {
 namespace {
 constexpr std::int64_t kLeaseWantedMs = 1200;
+constexpr std::int64_t kWritesWantedMs = 5000;
 constexpr int kQuickSums = 20;  // one in each tick: writes that are under way make the sums differ for a moment
 constexpr std::int64_t kLeaseRetryMs = 5000;  // after a failed save, or a pass in vain
 }  // namespace
@@ -59,6 +60,26 @@ void LeaseHolder::want() {
   if (is_new) tick();
 }
 
+void LeaseHolder::want_writes() {
+  const bool is_new = now_ms() >= writes_wanted_until_ms_;
+  writes_wanted_until_ms_ = now_ms() + kWritesWantedMs;
+  if (!is_new || next_question_ms_ > now_ms() + kReadRenewalMs) return;
+  next_question_ms_ = 0;
+  tick();
+}
+
+bool LeaseHolder::has_writes() const {
+  const auto& layout = ring_.placement.head();
+  return has_write_leases(layout) && leases_.size() + 1 == layout.near_hosts() &&
+         std::ranges::all_of(leases_, [](const auto& entry) { return entry.second.has_writes; }) &&
+         current_for_ms() > 0;
+}
+
+void LeaseHolder::give_writes_back() {
+  recalled_after_ = run_.last_id();
+  for (auto& [node, lease] : leases_) lease.has_writes = false;
+}
+
 void LeaseHolder::tick() {
   if (now_ms() >= wanted_until_ms_ || !takes_part_in_leases(run_, ring_, disk_)) return;
   run_.rest.attend(run_.now.mono_ms);
@@ -85,8 +106,9 @@ void LeaseHolder::ask() {
     sums_asked_ = std::min(sums_asked_ + 1, kQuickSums);
   }
   next_question_ms_ = now_ms() + (question.sum && sums_asked_ < kQuickSums ? 0 : kReadRenewalMs);
+  const bool wants_writes = now_ms() < writes_wanted_until_ms_ && has_write_leases(ring_.placement.head());
   for (const auto& [node, lease] : leases_) {
-    net_.calls.ask(questions_, node, AskLease{circle_, question.sum && !lease.is_compared},
+    net_.calls.ask(questions_, node, AskLease{circle_, question.sum && !lease.is_compared, wants_writes},
                    {.id = question.id, .wait_ms = kReadLeaseMs, .outlasts_suspicion = true},
                    std::bind_front(&LeaseHolder::granted, this, question));
   }
@@ -96,6 +118,7 @@ void LeaseHolder::granted(const Question& question, const Response<LeaseGrant>& 
   auto& lease = leases_.at(got.from);
   if (!got || question.id <= lease.question) return;
   lease.question = question.id;
+  lease.has_writes = got->has_writes && question.id > recalled_after_;
   lease.until_ms = (run_.bug(PlantedBug::kLeaseFromAnswer) ? now_ms() : question.asked_ms) + kReadLeaseMs;
   if (std::exchange(lease.term, got->term) != got->term) compare_anew();
   if (question.id > compare_after_ && question.sum && got->sum && !lease.is_compared) {

@@ -16,6 +16,9 @@
 // The comparison is one digest over all rows. If the digests keep differing, a pass of anti-entropy takes its place.
 // Leases are taken only while somebody wants them, so idle hosts rest, and delay no writer.
 //
+// The *write lease* lets a mount put ahead (cluster/queue/put_queue.h). It comes with the read leases, and needs the
+// grant of each other near host (write_lender.h). So a host that is the only near one always has it.
+//
 // Threading: none.
 #pragma once
 
@@ -40,12 +43,19 @@ class LeaseHolder : Uses<Run, const Ring, const OwnDisk, Network> {
   void save_failed();
   /// Returns for how long this node is sure to be current; 0: it is not current.
   std::int64_t current_for_ms() const;
+  /// Asks for the write lease too, for the next seconds. Call it as want().
+  void want_writes();
+  /// Whether this node is current, and has the write lease for as long.
+  bool has_writes() const;
+  /// A granter has recalled the write lease.
+  void give_writes_back();
 
  private:
   struct Lease {
     std::uint64_t term = 0, question = 0;
     std::int64_t until_ms = 0;
     bool is_compared = false;
+    bool has_writes = false;
   };
   struct Question {
     std::uint64_t id = 0;
@@ -68,7 +78,8 @@ class LeaseHolder : Uses<Run, const Ring, const OwnDisk, Network> {
   std::map<NodeId, Lease> leases_;               // one for each of `circle_`
   OpenCalls questions_;
   std::uint64_t compare_after_ = 0;  // the sums of questions up to this id do not count
-  std::int64_t wanted_until_ms_ = 0;
+  std::uint64_t recalled_after_ = 0;  // answers to questions up to this id bring no write lease
+  std::int64_t wanted_until_ms_ = 0, writes_wanted_until_ms_ = 0;
   std::int64_t next_question_ms_ = 0;
   std::int64_t relied_on_until_ms_ = 0;  // by mounts, perhaps: the circle must stay as it is
   std::int64_t compare_from_ms_ = 0;     // Time::mono_ms

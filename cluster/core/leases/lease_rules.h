@@ -27,6 +27,9 @@ inline bool takes_part_in_leases(const Run& run, const Ring& ring, const OwnDisk
          !ring.roams() && !ring.placement.history().changing() && !is_long_list && !disk.dots.lacks_any();
 }
 
+/// Whether a near host can get the write lease. Each one must own all rows, so that one message serves for any of them.
+inline bool has_write_leases(const Layout& layout) { return layout.near_hosts() <= layout.replicas(); }
+
 /// Returns one digest over all rows that a lease covers, without reading them.
 inline Digest128 sum_of_leased_rows(const Ring& ring, const OwnDisk& disk) {
   ItemSum all;

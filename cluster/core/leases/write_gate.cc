@@ -26,18 +26,18 @@ bool WriteGate::has_leases() const {
          std::ranges::any_of(grants_, [this](const auto& entry) { return now_ms() < entry.second.until_ms; });
 }
 
-void WriteGate::grant(const Message& message, const AskLease& ask) {
-  if (!takes_part_in_leases(run_, ring_, disk_) || message.layout != ring_.placement.head().id()) return;
+std::optional<LeaseGrant> WriteGate::grant(const Message& message, const AskLease& ask) {
+  if (!takes_part_in_leases(run_, ring_, disk_) || message.layout != ring_.placement.head().id()) return {};
   const auto holder = message.from;
-  if (!ring_.placement.hosts().contains(holder)) return;
+  if (!ring_.placement.hosts().contains(holder)) return {};
   release();  // a write that has outlasted a lease must not wait for the next one
   const bool is_behind = std::ranges::any_of(held_, [&](const Held& held) {
     return contains(held.holders, holder) && now_ms() - held.since_ms >= kReadRenewalMs;
   });
   auto& grant = grants_[holder];
   const bool is_unfit = is_behind || now_ms() < grant.paused_until_ms || !ring_.peers.healthy(holder);
-  if (is_unfit && !run_.bug(PlantedBug::kRenewForEver)) return;
-  if (has_lease(holder) && message.id <= grant.question) return;  // it may name a circle that the holder has left
+  if (is_unfit && !run_.bug(PlantedBug::kRenewForEver)) return {};
+  if (has_lease(holder) && message.id <= grant.question) return {};  // it may name a circle that the holder has left
   const bool goes_on = has_lease(holder) || run_.bug(PlantedBug::kKeepTerm);
   if (!goes_on || grant.circle != ask.circle) grant.term = run_.new_id();
   grant.question = message.id;
@@ -46,7 +46,7 @@ void WriteGate::grant(const Message& message, const AskLease& ask) {
   grant.until_ms = now_ms() + (run_.bug(PlantedBug::kNoLeaseMargin) ? kReadLeaseMs : kReadGrantMs);
   LeaseGrant out{grant.term};
   if (ask.with_sum) out.sum = sum_of_leased_rows(ring_, disk_);
-  net_.send(run_.new_id(), holder, message.id, kReadLeaseMs, out);
+  return out;
 }
 
 bool WriteGate::holds(const Write& write, std::function<void()> then) {

@@ -39,7 +39,8 @@ class WriteGate : Uses<Run, const Ring, const OwnDisk, Network> {
 
   WriteGate(Uses shared, ChangeFeed& feed) : Uses(shared), feed_(feed) {}
   void start();
-  void grant(const Message& message, const AskLease& ask);
+  /// Returns the answer to `ask`; nullopt: it gets none.
+  std::optional<LeaseGrant> grant(const Message& message, const AskLease& ask);
   /// Whether a lease that this node has granted, to a host or to a mount, may still last.
   bool has_leases() const;
   bool has_lease(NodeId holder) const;

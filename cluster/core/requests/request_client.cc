@@ -41,33 +41,40 @@ bool RequestClient::leave_used_boot(std::uint64_t boot, const Row& row) {
 
 Task<Result<GetResult>> RequestClient::get(VolumeId volume, Bytes partition_key, Bytes sort_key) {
   Request request = GetRequest{volume, partition_key, sort_key};
-  auto got = part_of<GetResult>(co_await ask(std::move(request)));
+  auto got = part_of<GetResult>(co_await read(std::move(request)));
   if (got) saw(volume, partition_key, sort_key, got->row);
   co_return got;
 }
 
 Task<Result<ScanResult>> RequestClient::scan(VolumeId volume, Bytes partition_key, Bytes from, ScanLimit limit) {
   Request request = ScanRequest{volume, partition_key, std::move(from), limit};
-  auto page = part_of<ScanResult>(co_await ask(std::move(request)));
+  auto page = part_of<ScanResult>(co_await read(std::move(request)));
   if (!page) co_return page;
   for (const auto& [sort_key, row] : page->rows) saw(volume, partition_key, sort_key, row);
   co_return page;
+}
+
+bool RequestClient::vouch(PutRequest& put) {
+  bool is_first_try = true;
+  for (auto& row : put.rows) {
+    row.previous.clear();
+    const auto name = row_name(put, row);
+    for (const auto& version : row.add) {
+      is_first_try &= own_events_.is_new(name, version.event);
+      row.previous.push_back(own_events_.previous(name, version.event, row.base.context));
+    }
+  }
+  return is_first_try;
 }
 
 Task<Result<PutResult>> RequestClient::put(VolumeId volume, Bytes partition_key, std::vector<RowPut> rows,
                                            PutOptions options) {
   PutRequest put{volume, partition_key, std::move(rows), options};
   auto boot = boot_;
-  bool is_first_try = true;
-  for (auto& row : put.rows) {
-    row.previous.clear();
-    const auto name = row_name(put, row);
-    for (const auto& version : row.add) {
-      boot = std::min(boot, version.event.boot);
-      is_first_try &= own_events_.is_new(name, version.event);
-      row.previous.push_back(own_events_.previous(name, version.event, row.base.context));
-    }
+  for (const auto& row : put.rows) {
+    for (const auto& version : row.add) boot = std::min(boot, version.event.boot);
   }
+  const bool is_first_try = vouch(put);
   auto asked = put.has_blocks() ? commit(std::move(put)) : ask(std::move(put));
   auto done = part_of<PutResult>(co_await asked);
   if (!done) co_return done;

@@ -54,6 +54,11 @@ class RequestClient : public Client {
  protected:
   /// Returns the answer to `request`; an Error if none comes.
   virtual Task<Answer> ask(Request request) = 0;
+  /// The same for a get or a scan.
+  virtual Task<Answer> read(Request request) { return ask(std::move(request)); }
+  /// Fills in RowPut::previous. Returns whether it is certain that no version was put before.
+  bool vouch(PutRequest& put);
+  ClientId id() const { return id_; }
   /// Returns the answer as a T, or its error.
   template <class T>
   static Result<T> part_of(Answer answer) {

@@ -22,9 +22,15 @@ auto rank(const Attempt& attempt) {
 
 bool outranks(const Attempt& a, const Attempt& b) { return rank(a) > rank(b); }
 
-void Claims::claim(std::uint64_t id, std::vector<RowKey> keys) {
+void Claims::claim(std::uint64_t id, std::vector<RowKey> keys, std::optional<ClientId> writer) {
   for (const auto& key : keys) claimed_.emplace(key, id);
-  puts_[id].keys = std::move(keys);
+  puts_[id] = {std::move(keys), writer};
+}
+
+bool Claims::are_all_of(ClientId writer) const {
+  return ready_.empty() && std::ranges::all_of(puts_, [writer](const auto& entry) {
+           return entry.second.writer == writer && entry.second.waiting.empty();
+         });
 }
 
 std::optional<std::uint64_t> Claims::of(const std::vector<RowKey>& keys) const {

@@ -26,7 +26,9 @@ bool outranks(const Attempt& a, const Attempt& b);
 class Claims {
  public:
   /// Claims `keys`, which nobody has claimed, for the put `id`.
-  void claim(std::uint64_t id, std::vector<RowKey> keys);
+  void claim(std::uint64_t id, std::vector<RowKey> keys, std::optional<ClientId> writer = std::nullopt);
+  /// Whether `writer` has made all puts with claims, and nothing waits for them.
+  bool are_all_of(ClientId writer) const;
   /// Returns the put that has claimed one of `keys`.
   std::optional<std::uint64_t> of(const std::vector<RowKey>& keys) const;
   /// Hands `then` out by next() once the put `id`, which has claimed rows, has ended.
@@ -39,6 +41,7 @@ class Claims {
  private:
   struct Put {
     std::vector<RowKey> keys;
+    std::optional<ClientId> writer;
     std::vector<std::function<void()>> waiting;
   };
   std::map<std::uint64_t, Put> puts_;

@@ -121,6 +121,7 @@ void PutCoordinator::put(const Asker& asker, PutRequest request, bool is_last) {
     return hand_on_(asker, std::move(request));  // others can read it
   }
   if (!made) {
+    for (const auto& key : request.is_queued ? keys : std::vector<RowKey>()) disk_.changes.note_change(key);
     run_.count(&Counters::refused);
     net_.answer(id, asker, std::move(made).error());
     return;
@@ -141,16 +142,17 @@ void PutCoordinator::put(const Asker& asker, PutRequest request, bool is_last) {
   describe(target, made->before, plan);
   plan.is_withheld = is_withheld;
   if (!asker.local) plan.forwarded_by = asker.node;
+  if (request.is_queued) stream_.divert(plan);
   // 4. Answer after W owners have confirmed, this one among them if it is one.
   // It is degraded in any case if it stays here, or if no owner could be asked to decide on it.
   const bool is_unsure = is_withheld || (request.options.exclusive && !is_exclusive);
   plan_answer(plan, asker, std::move(made->result), is_unsure);
   if (is_exclusive && !is_withheld && !disk_.works_alone(shard)) {  // alone, the look above has decided
-    claims_.claim(id, std::move(keys));
+    claims_.claim(id, std::move(keys), target.writer);
     contest(target, plan, asker, std::move(request));
     return replication_.begin(std::move(plan));
   }
-  Batch batch;
+  Batch batch{.is_promised = request.is_queued};
   for (auto& [sort_key, row] : made->changed) batch.rows.emplace_back(target.key(sort_key), std::move(row));
   save(target, plan, std::move(batch), id);
   replication_.begin(std::move(plan));
@@ -256,6 +258,8 @@ Result<PutCoordinator::Made> PutCoordinator::make_versions(const PutRequest& req
     for (const auto& event : guards_.openings.hidden_in(key, row, /*is_by_quorum=*/false)) {
       if (!put.base.context.covers(event)) result->context = without_event(result->context, event);
     }
+    const auto is_foreseen = [](const Version& one, const Dot& dot) { return one.dot == Dot{} || one.dot == dot; };
+    if (!std::ranges::equal(put.add, result->added, is_foreseen)) disk_.changes.note_change(key);
     if (stored->has_blocks() && !row.has_blocks()) journal_.loses_blocks(key);
     if (!run_.bug(PlantedBug::kSendMidSave)) saves_.note(key, stored->is_live(), row.is_live(), run_.now.mono_ms);
     if (row != *stored) made.changed.emplace_back(put.sort_key, row);
@@ -317,6 +321,28 @@ Result<void> check_growth(VolumeId volume, const RowPut& put, const Before& befo
 
 }  // namespace
 
+/// Returns the dot of a new version of `row`, and the counter after which that vouches; nullopt: there is none now. May
+/// give the version a new clock.
+std::optional<std::pair<Dot, std::uint64_t>> PutCoordinator::dot_for(Version& version, Shard shard, const Row& row) {
+  const auto after = disk_.dots.vouches_from(shard, row.context.counter_of(run_.config.self));
+  // A put ahead keeps its dot and its clock if it can, since later ones may have its version in their bases.
+  if (const auto dot = version.dot; disk_.dots.use_lent(dot)) {
+    const bool is_undated = dot.counter >= Dot::kFirstUndated;
+    if (is_undated) effects_.save_record(disk_.dots.note_undated());
+    return std::pair(dot, std::min(after + (is_undated ? Dot::kFirstUndated : 0), dot.counter - 1));
+  }
+  if (version.dot != Dot{} && version.hlc > disk_.dots.horizon())
+    return std::pair(version.dot, version.dot.counter - 1);
+  const auto dot = disk_.dots.next();
+  if (!dot) return std::nullopt;
+  // One that was tried again for that long: with its old clock it would be taken for what was removed long ago.
+  if (version.hlc <= horizon_.limit())
+    version.hlc = std::max({run_.next_clock(), Hlc{horizon_.limit().value + 1}, Hlc{row.latest().value + 1}});
+  if (horizon_.can_date()) return std::pair(*dot, after);
+  effects_.save_record(disk_.dots.note_undated());
+  return std::pair(Dot{dot->node, dot->counter + Dot::kFirstUndated}, after + Dot::kFirstUndated);
+}
+
 Result<PutRowResult> PutCoordinator::make_row(VolumeId volume, Shard shard, const RowPut& put, Row& row) {
   // The base says what the writer was shown and did not mean to replace; merging it removes exactly the rest,
   // also from replicas that never saw what was superseded.
@@ -339,27 +365,19 @@ Result<PutRowResult> PutCoordinator::make_row(VolumeId volume, Shard shard, cons
       result.clocks.push_back(earlier == nullptr ? Hlc{} : earlier->hlc);
       continue;
     }
-    auto dot = disk_.dots.next();
-    if (!dot) return fail(Errc::kBusy, "this host is still preparing its disk for writes; try again");
     auto made = version;
-    // One that was tried again for that long: with its old clock it would be taken for what was removed long ago.
-    if (made.hlc <= horizon_.limit()) {
-      made.hlc = std::max({run_.next_clock(), Hlc{horizon_.limit().value + 1}, Hlc{row.latest().value + 1}});
-    }
-    if (run_.bug(PlantedBug::kRetryIsNewEvent)) made.event = {ClientId{dot->counter}, 1, dot->counter};
-    auto dot_after = disk_.dots.vouches_from(shard, row.context.counter_of(run_.config.self));
-    if (!horizon_.can_date()) {
-      effects_.save(run_.new_id(), {.meta = disk_.dots.note_undated()});
-      dot->counter += Dot::kFirstUndated;
-      dot_after += Dot::kFirstUndated;
-    }
+    const auto numbers = dot_for(made, shard, row);
+    if (!numbers) return fail(Errc::kBusy, "this host is still preparing its disk for writes; try again");
+    const auto [dot, dot_after] = *numbers;
+    if (run_.bug(PlantedBug::kRetryIsNewEvent))
+      made.event = {ClientId{dot.counter % Dot::kFirstUndated}, 1, dot.counter % Dot::kFirstUndated};
     auto event_after = made.event.sequence - 1;
     if (i < put.previous.size()) event_after = std::min(event_after, put.previous[i]);
     if (run_.bug(PlantedBug::kVouchForUnseenEvents)) event_after = 0;
     run_.observe_clock(made.hlc);
     result.clocks.push_back(made.hlc);
-    add_version(row, std::move(made), *dot, dot_after, event_after);
-    result.added.push_back(*dot);
+    add_version(row, std::move(made), dot, dot_after, event_after);
+    result.added.push_back(dot);
   }
   if (auto ok = check_growth(volume, put, before, row); !ok) return pass(std::move(ok));
   result.context = row.context;

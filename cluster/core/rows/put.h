@@ -12,6 +12,7 @@
 #include "cluster/core/rows/journal.h"
 #include "cluster/core/rows/replication.h"
 #include "cluster/core/rows/save_watch.h"
+#include "cluster/core/rows/stream.h"
 #include "cluster/core/upkeep/horizon.h"
 
 namespace kinfs::cluster {
@@ -20,18 +21,21 @@ class PutCoordinator : Uses<Run, const Ring, OwnDisk, Backlog, const GuardRows, 
  public:
   /// `hand_on` is called with the put of an own client when a row is damaged here, so that another owner does it.
   PutCoordinator(Uses shared, Replication& replication, Claims& claims, const Horizon& horizon, Journal& journal,
-                 SaveWatch& saves, std::function<void(const Asker&, PutRequest)> hand_on)
+                 SaveWatch& saves, Stream& stream, std::function<void(const Asker&, PutRequest)> hand_on)
       : Uses(shared),
         replication_(replication),
         claims_(claims),
         horizon_(horizon),
         journal_(journal),
         saves_(saves),
+        stream_(stream),
         hand_on_(std::move(hand_on)) {}
   /// `is_last`: no other owner is left to ask, so a damaged row fails the put.
   void put(const Asker& asker, PutRequest request, bool is_last = false);
   /// Begins again with exclusive puts that another one has kept out.
   void tick();
+  /// Whether all puts that are undecided here are those of `writer`, and have their dots.
+  bool are_all_of(ClientId writer) const { return again_.empty() && claims_.are_all_of(writer); }
 
  private:
   using States = std::vector<std::pair<Bytes, Row>>;
@@ -54,6 +58,7 @@ class PutCoordinator : Uses<Run, const Ring, OwnDisk, Backlog, const GuardRows, 
   };
   Result<Made> make_versions(const PutRequest& request);
   Result<PutRowResult> make_row(VolumeId volume, Shard shard, const RowPut& put, Row& row);
+  std::optional<std::pair<Dot, std::uint64_t>> dot_for(Version& version, Shard shard, const Row& row);
   void describe(const Target& target, const std::vector<Row>& before, Replication::Plan& plan);
   void plan_answer(Replication::Plan& plan, const Asker& asker, PutResult result, bool is_unsure);
   void save(const Target& target, const Replication::Plan& plan, Batch batch, std::uint64_t origin);
@@ -68,6 +73,7 @@ class PutCoordinator : Uses<Run, const Ring, OwnDisk, Backlog, const GuardRows, 
   const Horizon& horizon_;
   Journal& journal_;
   SaveWatch& saves_;
+  Stream& stream_;
   const std::function<void(const Asker&, PutRequest)> hand_on_;
   std::vector<std::pair<Asker, PutRequest>> again_;  // at the next tick
 };

@@ -187,6 +187,8 @@ void Replication::ask(UnderWay& op, NodeId node, std::vector<NodeId> hint_for) {
   auto then = std::bind_front(&Replication::answered, this, op.plan.id, std::move(hint_for));
   if (auto* block = std::get_if<WriteBlock>(&body))
     return net_.block_sender.send(op.pending, node, std::move(*block), std::move(terms), std::move(then));
+  if (auto* many = std::get_if<HandOver>(&body))
+    return net_.calls.ask(op.pending, node, std::move(*many), std::move(terms), std::move(then));
   const auto as_rows = [&op](Body rows) {
     std::get<WriteRows>(rows).exclusive = op.against.has_value();
     return std::get<WriteRows>(std::move(rows));

@@ -35,8 +35,11 @@ class Room : Uses<Run, Ring, const OwnDisk, Backlog, Effects, Network> {
       : Uses(shared), anti_entropy_(anti_entropy), refs_(refs) {}
   /// Call it before anything has saved in this tick.
   void tick();
-  /// See Node::pin(), and the four calls after it.
+  /// See Node::pin(), and the five calls after it.
   void pin(std::optional<std::set<Bytes>> files, std::uint64_t bytes);
+  void pin_more(const Bytes& file_id) {
+    if (pinned_) pinned_->insert(file_id);
+  }
   bool is_pinned(const Bytes& file_id) const { return pinned_ && pinned_->contains(file_id); }
   void set_files_in_use(std::optional<FileRanks> files) { in_use_ = std::move(files); }
   void set_selective(bool is_selective);

@@ -26,7 +26,8 @@ ChoiceKeeper::ChoiceKeeper(Host& host, fs::Env& env, Pins& pins, Pins& evictions
       index_(host.index()),
       env_(env),
       uses_(host.uses()),
-      pin_keeper_(host.add<PinKeeper>(host, env, pins, evictions, std::bind_front(&cluster::Node::pin, &node_))),
+      pin_keeper_(host.add<PinKeeper>(host, env, pins, evictions, std::bind_front(&cluster::Node::pin, &node_),
+                                      std::bind_front(&cluster::Node::pin_more, &node_))),
       choices_(store_, index_, pins, evictions),
       fetcher_(host) {
   uses_.set_hooks({std::bind_front(&FolderChoices::of, &choices_), [this](const RowKey& key) {

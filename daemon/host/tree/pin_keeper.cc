@@ -23,18 +23,11 @@ bool leads_further(const Version& version) { return fs::may_be_directory(version
 void PinKeeper::pins_changed() {
   is_due_ = has_new_paths_ = true;
   progress_.obstacle.reset();
-  files_.reset();
-  tell_node();
-}
-
-void PinKeeper::tell_node() {
-  if (files_) files_->insert(saved_.begin(), saved_.end());
-  pin_(has_new_directory_ ? std::nullopt : files_, bytes_);
+  pin_(std::nullopt, bytes_);
 }
 
 void PinKeeper::saved(const Batch& batch) {
   const auto matters = [](const Version& v) { return v.tree || v.tombstone || leads_further(v); };
-  const auto before = std::pair(saved_.size(), has_new_directory_);
   for (const auto& [key, row] : batch.rows) {
     // The last row of a move may lie in a directory that is not watched yet.
     is_due_ |= pins_.awaits_move() &&
@@ -44,11 +37,11 @@ void PinKeeper::saved(const Batch& batch) {
                std::any_of(row.versions.begin(), row.versions.end(), matters);
     // The next pass may be far off. What it may find pinned must stay until then.
     for (const auto& version : row.versions) {
-      if (version.tree) saved_.insert(version.tree->file_id);
+      if (version.tree && saved_.insert(version.tree->file_id).second) pin_more_(version.tree->file_id);
       has_new_directory_ |= leads_further(version);
     }
   }
-  if (before != std::pair(saved_.size(), has_new_directory_)) tell_node();
+  if (has_new_directory_) pin_(std::nullopt, bytes_);
 }
 
 PinProgress PinKeeper::progress() const {
@@ -100,9 +93,8 @@ void PinKeeper::tick() {
 }
 
 void PinKeeper::begin() {
-  if (has_new_directory_) files_.reset();
   is_due_ = has_new_paths_ = has_new_directory_ = false;
-  saved_.clear();  // files_ has them
+  saved_.clear();  // the node has them
   fetcher_.clear();
   pass_.emplace();
   for (const auto& trail : evictions_.follow(access_.store())) {
@@ -187,7 +179,7 @@ void PinKeeper::end_walk() {
   pass_->is_walked = true;
   watched_ = std::move(pass_->watched);
   std::erase_if(whole_, [this](const BlockTree& tree) { return !pass_->trees.contains(tree); });
-  std::set<Bytes> files;
+  auto files = saved_;
   bytes_ = 0;
   for (const auto& [tree, bytes] : pass_->trees) {
     files.insert(tree.file_id);
@@ -196,8 +188,7 @@ void PinKeeper::end_walk() {
   }
   progress_.files = pass_->trees.size();
   // A directory that cannot be read may have any file.
-  files_ = pass_->obstacle ? std::nullopt : std::optional(std::move(files));
-  tell_node();
+  pin_(pass_->obstacle || has_new_directory_ ? std::nullopt : std::optional(std::move(files)), bytes_);
 }
 
 void PinKeeper::fetched(const BlockTree& tree, const Result<void>& outcome) {

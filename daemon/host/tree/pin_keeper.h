@@ -36,8 +36,14 @@ struct PinProgress {
 class PinKeeper : public Service {
  public:
   using PinCall = std::function<void(std::optional<std::set<Bytes>>, std::uint64_t)>;  // Node::pin
-  PinKeeper(NodeAccess& access, fs::Env& env, Pins& pins, Pins& evictions, PinCall pin)
-      : access_(access), env_(env), pins_(pins), evictions_(evictions), pin_(std::move(pin)) {}
+  using PinMoreCall = std::function<void(const Bytes&)>;                               // Node::pin_more
+  PinKeeper(NodeAccess& access, fs::Env& env, Pins& pins, Pins& evictions, PinCall pin, PinMoreCall pin_more)
+      : access_(access),
+        env_(env),
+        pins_(pins),
+        evictions_(evictions),
+        pin_(std::move(pin)),
+        pin_more_(std::move(pin_more)) {}
   /// Call it at the start, and when a pin was added or removed.
   void pins_changed();
   void saved(const Batch& batch) override;
@@ -68,7 +74,6 @@ class PinKeeper : public Service {
   void take(const fs::Shown& shown);
   void walk();
   void end_walk();
-  void tell_node();
   void fetched(const BlockTree& tree, const Result<void>& outcome);
 
   NodeAccess& access_;
@@ -76,6 +81,7 @@ class PinKeeper : public Service {
   Pins& pins_;
   Pins& evictions_;
   const PinCall pin_;
+  const PinMoreCall pin_more_;
   TreeFetcher fetcher_{access_};
   std::uint64_t bytes_ = 0;  // of the pinned files
   bool is_due_ = false;  // a pass
@@ -83,7 +89,6 @@ class PinKeeper : public Service {
   std::int64_t next_ms_ = 0;
   std::optional<Pass> pass_;
   std::set<Bytes> watched_;               // partition keys of the directories on the pinned paths, and below them
-  std::optional<std::set<Bytes>> files_;  // what the node was told last; nullopt: it evicts nothing
   std::set<Bytes> saved_;                 // files that came into watched directories since the last pass began
   bool has_new_directory_ = false;        // likewise
   std::set<BlockTree> whole_;             // pinned, and here

@@ -68,7 +68,15 @@ class PinKeeperTest : public cluster::CoreTest {
   std::string folder = testing::TempDir() + "pins-" + std::to_string(::getpid());
   Pins pins = Pins::open(folder).value();
   Pins evictions = Pins::open(folder, "evictions").value();
-  PinKeeper keeper{access, access, pins, evictions, [this](auto files, std::uint64_t) { pinned = std::move(files); }};
+  PinKeeper keeper{access,
+                   access,
+                   pins,
+                   evictions,
+                   [this](auto files, std::uint64_t) { pinned = std::move(files), ++whole_sets; },
+                   [this](const Bytes& id) {
+                     if (pinned) pinned->insert(id);
+                   }};
+  int whole_sets = 0;  // that the node was given
   fs::DirectoryId work{};
 };
 
@@ -133,7 +141,9 @@ TEST_F(PinKeeperTest, AFileStaysThatHasOneNameBelowAPin) {
 TEST_F(PinKeeperTest, NewFilesStayBeforeTheNextPass) {
   work_for(10);
   ASSERT_TRUE(pinned);
+  const auto before = whole_sets;
   EXPECT_FALSE(may_evict(add_file(work, "new")));
+  EXPECT_EQ(whole_sets, before);
   EXPECT_FALSE(may_evict(add_file(add_directory(work, "below"), "new")));
 }
 
