@@ -108,6 +108,7 @@ class AntiEntropy : Uses<Run, const Ring, OwnDisk, const Backlog, Effects, Netwo
     std::optional<CompareItemsReply> theirs;  // the peer's items, some not compared yet
     bool to_end = false;                      // all items are compared
     bool found = false;                       // some items differ
+    bool peer_roams = false;
     OpenCalls asked;
     std::deque<Bytes> fetch, give;  // keys of items
     ItemSum left_out;               // see `left_out_`

@@ -76,6 +76,7 @@ bool AntiEntropy::go_on(NodeId node, Walk& walk) {
     ask_for_items(node, walk);
     return true;
   }
+  walk.peer_roams = ring_.placement.head().roams(node);
   const auto compared = compare_page(walk);
   if (compared) {
     leave_reclaimed(node, walk);
@@ -186,7 +187,7 @@ bool AntiEntropy::leave_shed(Walk& walk, const Item& item, bool is_here) {
   if (!key) return false;
   if (!is_lean || (is_here ? shedding_.gives(*key) : shedding_.takes(*key))) {
     const auto& theirs = *walk.theirs;
-    const bool is_superseded = is_here ? !gives_up && superseded_.has(*key, item.put_at)
+    const bool is_superseded = is_here ? !gives_up && superseded_.has(*key, item.put_at, walk.peer_roams)
                                        : std::ranges::binary_search(theirs.superseded, &item - theirs.items.data()) &&
                                              !superseded_.wants(*key);
     if (!is_superseded) return false;
@@ -587,9 +588,10 @@ void AntiEntropy::compare_items(const Message& message, const CompareItems& thei
     reply.all = page->complete;
     if (!reply.all) reply.last = std::move(page->last);
   }
+  const bool peer_roams = ring_.placement.head().roams(message.from);
   for (std::uint32_t i = 0; theirs.kind == ItemKind::kBlock && i < reply.items.size(); ++i) {
     const auto key = parse_block_key(reply.items[i].key);
-    if (key && superseded_.has(*key, reply.items[i].put_at)) reply.superseded.push_back(i);
+    if (key && superseded_.has(*key, reply.items[i].put_at, peer_roams)) reply.superseded.push_back(i);
   }
   net_.send(run_.new_id(), message.from, message.id, ring_.patience_ms(message.from), std::move(reply));
 }

@@ -8,7 +8,7 @@
 
 namespace kinfs::cluster {
 
-std::optional<SupersededBlocks::Trees> SupersededBlocks::trees_of(const Bytes& file_id) const {
+std::optional<SupersededBlocks::Trees> SupersededBlocks::trees_of(const Bytes& file_id, bool ignores_history) const {
   constexpr std::size_t kMostRefs = 1 << 16;  // it runs on the daemon's loop
   const auto page = disk_.store.tree_refs(tree_ref_prefix(kVolumeHome, file_id), {}, kMostRefs);
   if (!page || !page->complete) return std::nullopt;
@@ -17,7 +17,7 @@ std::optional<SupersededBlocks::Trees> SupersededBlocks::trees_of(const Bytes& f
   for (const auto& ref : page->refs) {
     if (ref.holder == kMemberHolder) continue;
     if (!ref.holder.empty()) {
-      const bool is_over = is_of_past(ref) && (ring_.roams() || ref.unused_since != 0);
+      const bool is_over = is_of_past(ref) && (ignores_history || ref.unused_since != 0);
       (is_over ? out.ended : out.kept).insert(ref.tree);
       continue;
     }
@@ -29,9 +29,9 @@ std::optional<SupersededBlocks::Trees> SupersededBlocks::trees_of(const Bytes& f
   return out;
 }
 
-SupersededBlocks::Verdict SupersededBlocks::judge(const BlockKey& span) const {
+SupersededBlocks::Verdict SupersededBlocks::judge(const BlockKey& span, bool ignores_history) const {
   constexpr std::int64_t kTreesPerMs = 16;
-  auto trees = trees_of(span.file_id).value_or(Trees());
+  auto trees = trees_of(span.file_id, ignores_history).value_or(Trees());
   Verdict out{.saves = disk_.changes.tree_saves(),
               .holds_until_ms = run_.now.mono_ms + std::ssize(trees.ended) / kTreesPerMs + std::ssize(trees.kept)};
   if (std::ranges::includes(trees.live, trees.ended)) return out;
@@ -45,29 +45,34 @@ SupersededBlocks::Verdict SupersededBlocks::judge(const BlockKey& span) const {
   return out;
 }
 
-bool SupersededBlocks::has(const BlockKey& key, std::uint64_t put_at) {
+bool SupersededBlocks::has(const BlockKey& key, std::uint64_t put_at, bool peer_roams) {
   constexpr std::size_t kMostVerdicts = 64;
   constexpr std::int64_t kMostVerdictMs = 2000;  // other references than those of rows change unnoticed
   const auto young_ms = run_.config.reclaim_after_ms;
+  const bool involves_laptop = ring_.roams() || peer_roams;
   if (key.volume != kVolumeHome || young_ms == 0 || put_at == 0 || disk_.dots.lacks_any() ||
-      (!ring_.roams() && put_at + young_ms <= disk_.age_ms()))
+      (!involves_laptop && put_at + young_ms <= disk_.age_ms()))
     return false;
   const BlockKey span{key.volume, key.file_id, key.span, {}};
   if (verdicts_.size() > kMostVerdicts) verdicts_.clear();
-  const auto [known, is_new] = verdicts_.try_emplace(span);
+  const auto [known, is_new] = verdicts_.try_emplace({span, involves_laptop});
   auto& verdict = known->second;
   const auto until_ms = verdict.holds_until_ms + (verdict.saves == disk_.changes.tree_saves() ? kMostVerdictMs : 0);
-  if (is_new || run_.now.mono_ms >= until_ms) verdict = judge(span);
+  if (is_new || run_.now.mono_ms >= until_ms) verdict = judge(span, involves_laptop);
   return put_at <= verdict.until_at && !verdict.needed.contains(key.hash);
 }
 
 bool SupersededBlocks::wants(const BlockKey& key) {
-  if (disk_.dots.lacks_any()) return true;
+  // A laptop asks again when the rows come (take_outdated()). A near host may owe the block to its history.
+  if (disk_.dots.lacks_any() && !ring_.roams()) return true;
   const BlockKey span{key.volume, key.file_id, key.span, {}};
   if (referenced_.round != run_.round() || referenced_.span != span) {
     constexpr std::size_t kMostTrees = 4096;
     referenced_ = {run_.round(), span, std::nullopt};
-    if (auto trees = trees_of(key.file_id); trees && trees->ended.size() < kMostTrees) {
+    if (auto trees = trees_of(key.file_id, ring_.roams()); trees && trees->ended.size() < kMostTrees) {
+      // Its blocks are still on their way. If the peer calls them superseded, it also has a row that ends this version.
+      const auto is_coming = [&](const BlockTree& tree) { return !blocks_of_trees(disk_.store, {tree}, span); };
+      if (ring_.roams()) std::erase_if(trees->live, is_coming);
       trees->live.merge(trees->kept);
       trees->live.merge(trees->ended);
       referenced_.hashes = blocks_of_trees(disk_.store, trees->live, span);
@@ -77,7 +82,7 @@ bool SupersededBlocks::wants(const BlockKey& key) {
 }
 
 Digest128 SupersededBlocks::digest_of_needs(const Bytes& file_id) const {
-  const auto trees = trees_of(file_id).value_or(Trees());
+  const auto trees = trees_of(file_id, ring_.roams()).value_or(Trees());
   Bytes roots;
   for (const auto* some : {&trees.live, &trees.kept}) {
     for (const auto& tree : *some) roots.append(bytes_view(tree.root));

@@ -1,8 +1,8 @@
 // Finds the blocks that need not travel: only replaced versions of their file have had them.
 //
 // A block is *superseded* on a host if a version of its file has ended there, the block is older than the present ones,
-// and no row or open file needs it. On a near host, the history must not need it either, and it must be
-// young: the reclaimer has kept an old one for some other host.
+// and no row or open file needs it. Between two near hosts, the history must not need it either, and it must be
+// young: the reclaimer has kept an old one for some other host. A laptop keeps no history of what it has not seen.
 //
 // That is an opinion, on which nothing is erased. A comparison does not give such a block, and the other side fetches
 // it if a version that it has had itself leads to it. A journal spares it (rows/spared_blocks.h).
@@ -14,6 +14,7 @@
 #include <map>
 #include <optional>
 #include <set>
+#include <utility>
 
 #include "cluster/core/disk/own_disk.h"
 
@@ -23,8 +24,8 @@ class SupersededBlocks : Uses<const Run, const Ring, const OwnDisk> {
  public:
   explicit SupersededBlocks(Uses shared) : Uses(shared) {}
   /// `put_at`: see OwnDisk::put_at(). False in doubt. For a file with many versions, the answer may be some seconds
-  /// old.
-  bool has(const BlockKey& key, std::uint64_t put_at);
+  /// old. `peer_roams`: the host that would get the block.
+  bool has(const BlockKey& key, std::uint64_t put_at, bool peer_roams = false);
   /// Whether this host fetches a block that is superseded on another one. True in doubt.
   bool wants(const BlockKey& key);
 
@@ -50,11 +51,11 @@ class SupersededBlocks : Uses<const Run, const Ring, const OwnDisk> {
   };
   /// Returns nullopt if the references are too many, or cannot be read. Those for other members only keep blocks from
   /// being erased, and are left out.
-  std::optional<Trees> trees_of(const Bytes& file_id) const;
+  std::optional<Trees> trees_of(const Bytes& file_id, bool ignores_history) const;
   Digest128 digest_of_needs(const Bytes& file_id) const;
-  Verdict judge(const BlockKey& span) const;
+  Verdict judge(const BlockKey& span, bool ignores_history) const;
 
-  std::map<BlockKey, Verdict> verdicts_;  // by span
+  std::map<std::pair<BlockKey, bool>, Verdict> verdicts_;  // by the arguments of judge()
   struct {
     std::uint64_t round = 0;
     BlockKey span;
