@@ -1,6 +1,7 @@
 // After a power cut, a store has no write that followed a lost block, and each write that was synced.
 #include <gtest/gtest.h>
 
+#include <algorithm>
 #include <filesystem>
 #include <memory>
 #include <string>
@@ -47,6 +48,42 @@ class PowerCut : public testing::Test {
   const RowKey row{kVolume, "directory", "document"};
   std::unique_ptr<Store> store = open_rocks(tmp.path());
 };
+
+class PaddedLog : public PowerCut {
+ protected:
+  /// Syncs small writes, and leaves in `copy` what a kill would leave.
+  void SetUp() override {
+    PowerCut::SetUp();
+    for (std::uint64_t i = 1; i <= 20; ++i) {
+      Batch batch;
+      batch.rows.emplace_back(row, sample_row(i, i < 20 ? std::to_string(i) : Bytes(3000, 'z')));
+      ASSERT_TRUE(store->apply(batch));
+      ASSERT_TRUE(store->sync());
+    }
+    std::filesystem::copy(tmp.path(), copy.path(), std::filesystem::copy_options::recursive);
+    for (const auto& file : std::filesystem::directory_iterator(copy / "db")) {
+      if (file.path().extension() == ".log") log = std::max(log, file.path().string());
+    }
+    ASSERT_TRUE(read_file(log).ends_with(Bytes(100'000, '\0')));
+  }
+  void expect_start_with(const Bytes& value) {
+    const auto next = open_rocks(copy.path());
+    EXPECT_EQ(next->get(row).value().versions.at(0).value, value);
+    EXPECT_EQ(next->meta().value()->incomplete, "");
+  }
+
+  const TempDirectory copy;
+  std::string log;
+};
+
+TEST_F(PaddedLog, AKillLosesNothing) { expect_start_with(Bytes(3000, 'z')); }
+
+TEST_F(PaddedLog, ARecordWhoseLastSectorsAreStillZerosIsNoDamage) {
+  auto bytes = read_file(log);
+  const auto sector = (bytes.find("zzzzzzzz") / 512 + 2) * 512;
+  write_file(log, bytes.replace(sector, 20'000, Bytes(20'000, '\0')));
+  expect_start_with("19");
+}
 
 TEST_F(PowerCut, TheRowIsAsItWasBeforeTheFirstLostBlock) {
   save(1);
