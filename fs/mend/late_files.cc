@@ -42,15 +42,17 @@ bool is_shared_backup(const RowId& at, const RowState& row, const Facts& marker)
   return file && marker.set_aside < file->facts.set_aside && is_backup_name(at.name, marker.place->second);
 }
 
-/// Whether `marker` leads to a backup, and its editor has written the name anew. That save replaces the marker only in
-/// a row without siblings or late edits. These must stay here, since the editor removes or overwrites the backup.
+/// Whether `marker` leads to a backup, and the row has a late edit or the editor's new file. That save replaces the
+/// marker only in a row without siblings or late edits. These must stay here, since the editor removes or overwrites
+/// the backup, also if its save is still to come.
 bool is_saved_since(const RowState& row, const Facts& marker) {
-  const auto is_new_file = [&](const Version& version) {
+  const auto is_new = [&](const Version& version) {
+    if (!version.tombstone && !has_seen_content(marker, facts_of(version))) return true;
     if (version.hlc <= marker.self.hlc || only_keeps_names(version)) return false;
     const bool is_of_editor = version.event.client == marker.self.event.client && !version.tombstone;
     return is_of_editor || !facts_of(version).is_same_file(marker);
   };
-  return marker.is_backup && std::ranges::any_of(row.row.versions, is_new_file);
+  return marker.is_backup && std::ranges::any_of(row.row.versions, is_new);
 }
 
 /// The commits in a log that has not moved need their database beside them. It follows its move when the log ends.

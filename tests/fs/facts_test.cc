@@ -141,6 +141,14 @@ TEST_F(LongApart, AnEditThatArrivesDuringASaveTakesNothingIntoTheBackup) {
   EXPECT_EQ(texts_of_f(), (std::multiset<std::string>{"a", "c"}));
 }
 
+TEST_F(LongApart, AnEditDoesNotFollowABackupWhileItsEditorWaits) {
+  MUST(c.write("f", "c"));
+  EXPECT_EQ(a.read("f"), "old,");
+  MUST(a.mv("f", "f~"));
+  heal();
+  all_have({{"f", "c"}, {"f~", "old,"}});
+}
+
 TEST_F(LongApart, AnEditDoesNotFollowAFileThatWasMovedAsideAndRemoved) {
   MUST(c.write("f", "c"));
   MUST(a.mv("f", "4F2A"));
