@@ -11,7 +11,7 @@ namespace kinfs::daemon {
 namespace {
 
 constexpr std::size_t kMostWaitingEnds = 100'000;
-constexpr std::size_t kEndLookupsAtOnce = 512;
+constexpr std::ptrdiff_t kEndLookupsAtOnce = 512;
 constexpr std::int64_t kOthersEndDelayMs = 2000;  // the host that has made the change goes first
 constexpr std::int64_t kEndsRetryMs = 10'000;
 
@@ -201,20 +201,25 @@ Task<Result<Unit>> SnapshotCare::work() {
     if (!done) strayed_.insert(key);
     co_return done;
   }
-  const auto keys = keys_;  // they may change during a put
-  std::size_t count = 0;
-  while (count < ends_.size() && count * keys.size() < kEndLookupsAtOnce && ends_[count].due_ms <= env_.mono_ms())
-    ++count;
-  for (const auto& key : keys) {
+  if (pass_.keys.empty()) {
+    const auto is_later = [now_ms = env_.mono_ms()](const End& end) { return end.due_ms > now_ms; };
+    const auto last = ends_.begin() + std::min(std::ssize(ends_), kEndLookupsAtOnce);
+    pass_ = {keys_, std::find_if(ends_.begin(), last, is_later) - ends_.begin()};
+  }
+  // A put lets the daemon's loop go on. Without one, the next tick continues the pass.
+  for (std::ptrdiff_t lookups = 0; !pass_.keys.empty() && lookups < kEndLookupsAtOnce;) {
+    const auto key = *pass_.keys.begin();
     fs::Snapshots::Ends chosen;
-    for (std::size_t i = 0; i < count; ++i) {
-      auto looked = choose(key, ends_[i], &chosen);
+    for (std::ptrdiff_t i = 0; i < pass_.ends; ++i) {
+      auto looked = choose(key, ends_.begin()[i], &chosen);
       if (!looked) co_return pass(std::move(looked));
     }
     auto done = co_await snapshots_.put_ends(key, chosen);
     if (!done) co_return done;
+    pass_.keys.erase(key);
+    lookups = chosen.empty() ? lookups + pass_.ends : 0;
   }
-  ends_.erase(ends_.begin(), ends_.begin() + static_cast<std::ptrdiff_t>(count));
+  if (pass_.keys.empty()) ends_.erase(ends_.begin(), ends_.begin() + pass_.ends);
   co_return Unit{};
 }
 

@@ -54,6 +54,10 @@ class SnapshotCare : public Service {
   std::set<Bytes> strayed_;  // of removed ones that have got rows
   std::vector<End> unsaved_;
   std::deque<End> ends_;
+  struct {
+    std::set<Bytes> keys;     // of the snapshots that are still to get
+    std::ptrdiff_t ends = 0;  // so many of the first ends_, all in few puts
+  } pass_;
   std::int64_t retry_ms_ = 0;  // 0 unless the last work has failed
   bool is_working_ = false;
 };

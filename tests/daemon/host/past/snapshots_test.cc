@@ -102,6 +102,17 @@ TEST_F(KeptSnapshots, GetTheEndsThatCameBeforeThemWhenTheHistoryDropsThese) {
   EXPECT_EQ(live_rows_of(kept), 0);
 }
 
+TEST_F(KeptSnapshots, GetTheEndsOfManyFilesInFewPuts) {
+  constexpr int kFiles = 60, kSnapshots = 40;
+  for (int file = 0; file < kFiles; ++file) MUST(a.write(std::to_string(file), "text"));
+  record();
+  for (int number = 0; number < kSnapshots; ++number) snapshot_on(a, "kept" + std::to_string(number));
+  for (int file = 0; file < kFiles; ++file) MUST(a.rm(std::to_string(file)));
+  const auto before = cluster.calls.puts;
+  let_daemons_work();
+  EXPECT_EQ(cluster.calls.puts - before, kSnapshots);
+}
+
 TEST_F(KeptSnapshots, GrowNeitherBySavesNorByLaterFiles) {
   did(a.write("f", "first"));
   const auto kept = snapshot_on(a, "kept");
