@@ -105,5 +105,6 @@ add_test(NAME scripts COMMAND ${SHELLCHECK} -x packaging/install-deps packaging/
          packaging/debian/postrm packaging/build-archive packaging/build-release packaging/in-debian
          tests/run tests/run-emulated tests/build-released
          tests/bench/peer-script tests/bench/run tests/bench/peers/glusterfs tests/bench/peers/passthrough .ci/run
+         tests/bench/lan/run
          WORKING_DIRECTORY ${CMAKE_SOURCE_DIR})
 set_tests_properties(tidy tidy_self_test man man_html scripts PROPERTIES TIMEOUT 300 LABELS text)

@@ -1,17 +1,20 @@
 #!/usr/bin/env python3
 """Measures file systems beside each other: kinfs near and roaming, GlusterFS with three replicas, a FUSE pass-through.
 
-    tests/bench/run [--rounds 3] [--scale 0.25] [--peers kinfs,roaming,...] [--only NAME,...] [--out FOLDER]
+    tests/bench/run [--lan] [--rounds 3] [--scale 0.25] [--peers kinfs,roaming,...] [--only NAME,...] [--out FOLDER]
 
 In each round every peer is brought up afresh, measured and taken down before the next has its turn, each round another
 one first, so that what the machine does meanwhile meets all of them. A figure counts only when it is true on all hosts:
 after each workload that writes, whatever waits to be handed over is waited for, and the tree as another host sees it is
 compared with the one that was written. Figures of other runs, and of other machines, cannot be compared with these.
 
+Each workload is repeated until it has taken --seconds. With --lan, a round trip takes 0.3 ms more, and an fsync 5 ms.
+
 A peer is a program (peers/NAME; kinfs: peer-script): up, down, mountpoint, version, and where there are more hosts
 than one, mountpoint_other (the same directory as another host sees it), settle (returns when all replicas have what
 was written) and round_trips (how many requests the mount has sent so far, a number). A peer with the word restart
-is restarted before each read of the large file, so that it remembers nothing of having written it.
+is restarted before each read of the large file, so that it remembers nothing of having written it. One with the word
+rest gets a pause before each workload that writes, since the comparison has just used another host.
 """
 import argparse
 import contextlib
@@ -37,7 +40,11 @@ PEERS = {"kinfs": os.path.join(HERE, "peer-script"), "roaming": os.path.join(HER
 SETTINGS = {"roaming": {"KINFS_BENCH_ROAMING": "1"}}  # for the program of a peer
 READS = {"ls-lR-cold", "ls-lR-warm", "cat-all-cold", "cat-all-warm", "git-status", "read-1M-cold",
          "read-4k-random-cold", "stat"}
+NEEDS = {name: needs for name, _, _, needs, _ in WORKLOADS}
+WORK = {name: work for name, _, _, _, work in WORKLOADS}
+IN_PLACE = READS | {"write-4k-random-fsync"}  # these need no new folder for a repeat
 AFTER_RESTART = {"read-1M-cold", "read-4k-random-cold"}
+NOTES = {"round_trips": "round trips a unit", "lag_s": "seconds until all hosts have it"}  # further columns
 
 
 class Peer:
@@ -123,56 +130,90 @@ class StolenTime:
         return f"{100 * passed[-1] / max(1, sum(passed)):.0f} % of the processor time"
 
 
-def compare_hosts(peer, place_name):
-    if peer.can("settle"):
-        peer.ask("settle", timeout=300)
+def compare_hosts(peer: Peer, folder: str) -> None:
     # Where there is nothing to compare too, so that what the kernel has cached afterwards is the same for all peers.
-    here = tree_hash(os.path.join(peer.ask("mountpoint"), place_name))
-    if not peer.can("mountpoint_other"):
-        return
-    there = tree_hash(os.path.join(peer.ask("mountpoint_other"), place_name))
-    if here != there:
+    here = tree_hash(os.path.join(peer.ask("mountpoint"), folder))
+    if peer.can("mountpoint_other") and here != tree_hash(os.path.join(peer.ask("mountpoint_other"), folder)):
         raise RuntimeError("another host sees another tree than the one that was written")
 
 
-def measure(peer, source, scratch, options):
-    """One round of one peer: a result for each workload."""
-    results, good = [], set()
-    root = os.path.join(peer.ask("mountpoint"), "bench")
-    os.mkdir(root)
-    place = Place(root, scratch, source, options.scale)
-    counts = peer.can("round_trips")
-    for name, unit, cold, needs, work in WORKLOADS:
-        if options.only and name not in options.only:
-            continue
-        result = {"name": name, "unit": unit}
-        results.append(result)
-        if missing := [n for n in needs if n not in good]:
-            result["wrong"] = f"needs {missing[0]}"
-            continue
-        place.latencies, place.seconds = [], None
-        if name in AFTER_RESTART and peer.can("restart"):
-            peer.ask("restart")
-        os.sync()  # what an earlier one has left to be written is not this one's to pay
-        if cold and not drop_caches():
-            result["wrong"] = "caches cannot be dropped: be root"
-            continue
-        before = int(peer.ask("round_trips")) if counts else 0
-        try:
+class Round:
+    """One round of one peer. The repeats of a workload that writes use the folders bench/0, bench/1 and so on."""
+
+    def __init__(self, peer: Peer, source: Source, scratch: str, options: argparse.Namespace) -> None:
+        self.peer, self.source, self.scratch, self.options = peer, source, scratch, options
+        self.done: set[tuple[str, int]] = set()  # workloads and folders
+
+    def place_for(self, name: str, folder: int) -> Place:
+        """Does there what the workload needs, without taking the time."""
+        place = Place(os.path.join(self.peer.ask("mountpoint"), "bench", str(folder)), self.scratch, self.source,
+                      self.options.scale)
+        os.makedirs(place.root, exist_ok=True)
+        for needed in NEEDS[name]:
+            if (needed, folder) not in self.done:
+                WORK[needed](self.place_for(needed, folder))
+                self.done.add((needed, folder))
+        return place
+
+    def round_trips(self) -> int:
+        return int(self.peer.ask("round_trips")) if self.peer.can("round_trips") else 0
+
+    def settle(self) -> float:
+        began = time.perf_counter()
+        if self.peer.can("settle"):
+            self.peer.ask("settle", timeout=300)
+        return time.perf_counter() - began
+
+    def measure(self, name: str, cold: bool) -> dict[str, float]:
+        units, seconds, trips, repeats, folder = 0.0, 0.0, 0, 0, 0
+        latencies, lags = [], []
+        if name not in READS and self.peer.can("rest"):
+            self.peer.ask("rest")
+        while repeats == 0 or seconds < self.options.seconds:
+            folder = 0 if name in IN_PLACE else repeats
+            place = self.place_for(name, folder)
+            if name in AFTER_RESTART and self.peer.can("restart"):
+                self.peer.ask("restart")
+            os.sync()  # what an earlier one has left to be written is not this one's to pay
+            if cold and not drop_caches():
+                raise RuntimeError("caches cannot be dropped: be root")
+            trips -= self.round_trips()
             began = time.perf_counter()
-            done = work(place)
-            seconds = place.seconds or time.perf_counter() - began
-            if counts:
-                result["round_trips"] = (int(peer.ask("round_trips")) - before) / done
+            units += WORK[name](place)
+            seconds += place.seconds or time.perf_counter() - began
             if name not in READS:
-                compare_hosts(peer, "bench")
-            result["rate"] = done / seconds
-            good.add(name)
-            if place.latencies:
-                result["p50_us"] = statistics.median(place.latencies) * 1e6
-        except (OSError, RuntimeError, subprocess.SubprocessError) as error:
-            result["wrong"] = str(error)
-    return results
+                lags.append(self.settle())
+            trips += self.round_trips()
+            latencies += place.latencies
+            self.done.add((name, folder))
+            repeats += 1
+        result = {"rate": units / seconds, "seconds": seconds}
+        if lags:
+            compare_hosts(self.peer, f"bench/{folder}")
+        if lags and self.peer.can("settle"):
+            result["lag_s"] = max(lags)
+        if self.peer.can("round_trips"):
+            result["round_trips"] = trips / units
+        if latencies:
+            result["p50_us"] = statistics.median(latencies) * 1e6
+        return result
+
+    def run(self) -> list[dict[str, object]]:
+        """Returns a result for each workload."""
+        results: list[dict[str, object]] = []
+        good = set()
+        for name, unit, cold, needs, _ in WORKLOADS:
+            if self.options.only and name not in self.options.only:
+                continue
+            results.append({"name": name, "unit": unit})
+            try:
+                if missing := [n for n in needs if n not in good]:
+                    raise RuntimeError(f"needs {missing[0]}")
+                results[-1] |= self.measure(name, cold)
+                good.add(name)
+            except (OSError, RuntimeError, subprocess.SubprocessError) as error:
+                results[-1]["wrong"] = str(error)
+        return results
 
 
 def run_rounds(peers, options, scratch):
@@ -188,7 +229,7 @@ def run_rounds(peers, options, scratch):
             try:
                 peer.ask("up")
                 record["versions"].setdefault(peer.name, peer.ask("version"))
-                results = measure(peer, source, scratch, options)
+                results = Round(peer, source, scratch, options).run()
             except (OSError, RuntimeError, subprocess.SubprocessError) as error:
                 wrong = str(error)
             finally:
@@ -248,42 +289,56 @@ def tables(record):
     lines += [f"- tree: {record['tree']['files']} files, {record['tree']['bytes'] / 1e6:.1f} MB; {rounds} rounds, "
               "interleaved", "",
               "Units a second, medians; ± half of the range of the rounds. kinfs / X: above 1 kinfs is faster.", ""]
-    counted = any("round_trips" in r for run in record["runs"] for r in run["results"])
+    notes = [(peer, key, title) for key, title in NOTES.items() for peer in peers
+             if any(values(record, peer, workload, key) for workload in units)]
     head = ["workload", "unit"] + peers + [f"kinfs / {p}" for p in others]
-    head += ["kinfs: round trips a unit"] if counted else []
+    head += [f"{peer}: {title}" for peer, _, title in notes]
     lines += ["| " + " | ".join(head) + " |", "|---|---|" + "---:|" * (len(head) - 2)]
+
+    def median(peer: str, workload: str, key: str = "rate") -> float | None:
+        found = values(record, peer, workload, key)
+        return statistics.median(found) if found else None
+
+    def ratio(other: str, workloads: list[str]) -> str:
+        """Returns the geometric mean. It needs a figure of both peers for each workload."""
+        pairs = [(median("kinfs", workload), median(other, workload)) for workload in workloads]
+        ratios = [mine / theirs for mine, theirs in pairs if mine and theirs]
+        return short(statistics.geometric_mean(ratios)) if len(ratios) == len(pairs) else "-"
+
     for workload, unit in units.items():
         row = [workload, unit] + [cell(record, p, workload, rounds) for p in peers]
-        mine = values(record, "kinfs", workload, "rate")
-        for other in others:
-            theirs = values(record, other, workload, "rate")
-            row.append(short(statistics.median(mine) / statistics.median(theirs)) if mine and theirs else "-")
-        if counted:
-            trips = values(record, "kinfs", workload, "round_trips")
-            row.append(short(statistics.median(trips)) if trips else "-")
+        row += [ratio(other, [workload]) for other in others]
+        row += ["-" if (note := median(peer, workload, key)) is None else short(note) for peer, key, _ in notes]
         lines.append("| " + " | ".join(row) + " |")
+    for title, are_reads in ("mean of the reads", True), ("mean of the writes", False):
+        if others and (some := [workload for workload in units if (workload in READS) == are_reads]):
+            row = [title] + [""] * (len(peers) + 1) + [ratio(other, some) for other in others] + [""] * len(notes)
+            lines.append("| " + " | ".join(row) + " |")
     return "\n".join(lines) + "\n"
 
 
 def main():
     parser = argparse.ArgumentParser(prog="tests/bench/run", description=__doc__,
                                      formatter_class=argparse.RawDescriptionHelpFormatter)
+    parser.add_argument("--lan", action="store_true", help="with a line of 0.3 ms and an fsync of 5 ms")
+    parser.add_argument("--seconds", type=float, default=2, help="the least time of each workload (2)")
     parser.add_argument("--rounds", type=int, default=3, help="how often each peer has its turn (3)")
     parser.add_argument("--scale", type=float, default=0.25, help="share of the files and of the calls (0.25)")
     parser.add_argument("--peers", default=",".join(PEERS), help="which of " + ", ".join(PEERS) + "; or NAME=PROGRAM")
     parser.add_argument("--only", type=lambda text: set(text.split(",")), help="these workloads, with what they need")
     parser.add_argument("--out", help="a folder for results.json and table.md (a new one in /var/tmp)")
     options = parser.parse_args()
+    if options.lan and "KINFS_BENCH_LAN" not in os.environ:
+        parser.error("only tests/bench/run sets up the line, and only for the whole word --lan")
     peers = []
     for word in options.peers.split(","):
         name, _, program = word.partition("=")
         if not program and name not in PEERS:
             parser.error(f"there is no peer {name}: {', '.join(PEERS)}, or NAME=PROGRAM")
         peers.append(Peer(name, program or PEERS[name]))
-    known = {name: needs for name, _, _, needs, _ in WORKLOADS}
-    if unknown := sorted((options.only or set()) - set(known)):
-        parser.error(f"there is no workload {unknown[0]}: {', '.join(known)}")
-    while options.only and (more := {n for w in options.only for n in known[w]} - options.only):
+    if unknown := sorted((options.only or set()) - set(NEEDS)):
+        parser.error(f"there is no workload {unknown[0]}: {', '.join(NEEDS)}")
+    while options.only and (more := {n for w in options.only for n in NEEDS[w]} - options.only):
         options.only |= more
     options.out = options.out or tempfile.mkdtemp(prefix="kinfs-bench-", dir="/var/tmp")
     os.makedirs(options.out, exist_ok=True)

@@ -34,7 +34,8 @@ class BenchTest(unittest.TestCase):
             file.write(PLAIN.format(os.path.join(self.folder, "data"), other))
         os.chmod(peer, 0o755)
         done = subprocess.run([sys.executable, "-B", os.path.join(HERE, "bench.py"), "--scale", "0.005", "--out", out,
-                               f"--peers=kinfs={peer}", *arguments], capture_output=True, text=True, check=False)
+                               "--seconds=0", f"--peers=kinfs={peer}", *arguments],
+                              capture_output=True, text=True, check=False)
         self.assertTrue(os.path.exists(os.path.join(out, "results.json")), done.stderr)
         with open(os.path.join(out, "results.json"), encoding="utf-8") as file:
             return done, json.load(file)
@@ -47,8 +48,15 @@ class BenchTest(unittest.TestCase):
         self.assertEqual(names, ["untar", "ls-lR-warm", "create", "rename", "unlink", "save", "append-fsync"])
         self.assertEqual([run["round"] for run in record["runs"]], [1, 2])
         for word in ("- kernel: ", "- command: tests/bench/run --scale 0.005", "- kinfs: plain", "| untar | files |",
-                     "| workload | unit | kinfs | kinfs: round trips a unit |"):
+                     "| kinfs | kinfs: round trips a unit | kinfs: seconds until all hosts have it |"):
             self.assertIn(word, done.stdout)
+
+    def test_short_workloads_are_repeated_and_have_means(self):
+        done, record = self.bench(f"echo {self.folder}/data", "--rounds=1", "--only=rm-r,stat", "--seconds=0.02",
+                                  "--scale=0.05", f"--peers=kinfs={self.folder}/peer,other={self.folder}/peer")
+        self.assertEqual(done.returncode, 0, done.stderr)
+        self.assertGreaterEqual(min(r["seconds"] for r in record["runs"][0]["results"]), 0.02)
+        self.assertRegex(done.stdout, r"\| mean of the reads [| ]+[0-9].*\n\| mean of the writes [| ]+[0-9]")
 
     def test_no_figure_for_what_another_host_does_not_see(self):
         done, record = self.bench(f"mkdir -p {self.folder}/empty/bench; echo {self.folder}/empty", "--rounds=1",

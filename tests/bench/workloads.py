@@ -119,7 +119,7 @@ def read_random(place):
 
 
 def write_random(place: Place) -> int:
-    job = fio(place, "--rw=randwrite", "--bs=4k", "--fsync=1", f"--number_ios={place.many(1600)}")
+    job = fio(place, "--rw=randwrite", "--bs=4k", "--fsync=1", "--randrepeat=0", f"--number_ios={place.many(1600)}")
     return job["write"]["total_ios"]
 
 
