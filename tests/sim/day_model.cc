@@ -24,7 +24,7 @@ void expect_file(const ModelFile& a, const ModelFile& b, std::map<std::string, E
     // A move to a name that the file had before its removal has changed nothing.
     auto& one = (*out)[b.seen.text] = {
         {b.path}, b.seen.mode, b.edited == 0 && (a.path == b.path || a.former_paths.contains(b.path))};
-    if (b.moved == 0) one.paths.insert(a.path);
+    if (b.moved == 0 || a.former_paths.contains(b.path)) one.paths.insert(a.path);
     return;
   }
   if (b.is_removed) return expect_file(b, a, out);
