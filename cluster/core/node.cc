@@ -161,7 +161,8 @@ void Node::request(std::uint64_t client, Request request, std::uint32_t ttl_ms, 
 
 std::optional<ClientId> Node::queue_owner() const {
   const bool takes_puts = !is_sealed() && !parts_->membership.serves_nothing();
-  return takes_puts ? parts_->feed.queue_owner() : std::nullopt;
+  // Each put waits for the holder of a read lease, so the tail could grow faster than a recall allows.
+  return takes_puts && !parts_->gate.has_holders() ? parts_->feed.queue_owner() : std::nullopt;
 }
 
 std::optional<QueueTerms> Node::lend_dots() {

@@ -44,6 +44,15 @@ bool coordinates(const Core& node, const PutRequest& put) {
   return needs_owner ? node.ring.placement.owns(node.run.config.self, shard) : node.ring.keeps(ItemKind::kRow, shard);
 }
 
+void route_put(NodeParts& node, const Asker& asker, PutRequest put) {
+  // Its lent dots are used up, also if another owner makes the versions.
+  for (const auto& row : put.rows) {
+    for (const auto& version : row.add) (void)node.disk.dots.use_lent(version.dot);
+  }
+  if (coordinates(node, put)) return node.puts.put(asker, std::move(put));
+  node.forwarder.put(asker, std::move(put));
+}
+
 /// Refuses live rows whose guards are missing, since a later round might save them. Returns whether it has done so.
 bool refuses_unguarded(NodeParts& node, const Message& message, const std::vector<std::pair<Bytes, Row>>& rows) {
   auto obstacle = node.guards.obstacle();
@@ -161,10 +170,7 @@ void route(NodeParts& node, const Asker& asker, Request request) {
                    node.reads.get(asker, std::move(r));
                  },
                  [&](ScanRequest& r) { node.reads.scan(asker, std::move(r)); },
-                 [&](PutRequest& r) {
-                   if (coordinates(node, r)) return node.puts.put(asker, std::move(r));
-                   node.forwarder.put(asker, std::move(r));
-                 },
+                 [&](PutRequest& r) { route_put(node, asker, std::move(r)); },
                  [&](PutBlockRequest& r) {
                    if (r.is_seed) return node.room.seed(asker, r);
                    if (auto busy = node.room.admit(r.key)) return answer(std::move(*busy));

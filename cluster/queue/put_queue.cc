@@ -80,11 +80,11 @@ Result<PutRequest> PutQueue::read(Position* at) const {
   const auto begin = std::exchange(*at, head);
   const std::size_t left = head - begin, size = read_be32(read_bytes(begin, kLengthBytes));
   if (left > kBytes || kLengthBytes + size > left) return fail(Errc::kCorrupt, "its length is wrong");
+  *at = begin + kLengthBytes + static_cast<Position>(size);
   auto frame = decode_client_frame(read_bytes(begin + kLengthBytes, size), nullptr);
   if (!frame) return fail(Errc::kCorrupt, frame.error().text);
   auto* put = std::get_if<PutRequest>(std::get_if<Request>(&frame->body));
   if (put == nullptr) return fail(Errc::kCorrupt, "it is no put");
-  *at = begin + kLengthBytes + static_cast<Position>(size);
   return std::move(*put);
 }
 

@@ -55,7 +55,7 @@ class PutQueue {
   /// Sets all terms but the first dot.
   void renew(const QueueTerms& terms);
   /// Returns the put at `at`, which lies before the head, and moves `at` behind it. If it cannot be read, fails with
-  /// kCorrupt and moves `at` to the head.
+  /// kCorrupt. If even its length is wrong, `at` moves to the head.
   Result<PutRequest> read(Position* at) const;
   /// Wipes the puts before `end`, and frees their room.
   void finish(Position end);

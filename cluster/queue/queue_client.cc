@@ -127,7 +127,12 @@ Task<Result<Unit>> QueueClient::finish_tail(bool is_urgent) {
 Task<Result<PutResult>> QueueClient::put(VolumeId volume, Bytes partition_key, std::vector<RowPut> rows,
                                          PutOptions options) {
   auto flushed = co_await flush();
-  if (!flushed) co_return pass(std::move(flushed));
+  if (!flushed) {
+    // The caller may repeat these events, so no later one may vouch for them.
+    PutRequest unsent{volume, std::move(partition_key), std::move(rows), options};
+    vouch(unsent);
+    co_return pass(std::move(flushed));
+  }
   auto putting = RequestClient::put(volume, std::move(partition_key), std::move(rows), options);
   co_return co_await putting;
 }

@@ -48,10 +48,13 @@ void drop_checksums(cluster::Request& request) {
 }
 
 /// Returns the state that the queue must reach before the request is served; nullopt: it does not matter.
-std::optional<QueueReader::Until> awaited_by(const cluster::Request& request) {
+std::optional<QueueReader::Until> awaited_by(const cluster::Request& request, std::optional<ClientId> owner) {
   using enum QueueReader::Until;
   if (const auto* flush = std::get_if<cluster::FlushRequest>(&request)) return flush->is_urgent ? kDone : kDoneSoon;
   if (std::holds_alternative<cluster::PutRequest>(request)) return kClosed;
+  // Another mount must hear of all puts before it trusts its memory.
+  const auto* changes = std::get_if<cluster::ChangesRequest>(&request);
+  if (changes != nullptr && changes->wants_lease && changes->client != owner) return kClosed;
   const auto* get = std::get_if<cluster::GetRequest>(&request);
   const auto* scan = std::get_if<cluster::ScanRequest>(&request);
   const bool reads = (get != nullptr && !get->passes_queue) || (scan != nullptr && !scan->passes_queue);
@@ -65,9 +68,9 @@ std::optional<QueueReader::Until> awaited_by(const cluster::Body& body) {
   if (const auto* ask = std::get_if<cluster::AskLease>(&body)) return ask->recalls ? kGivenUp : kTaken;
   if (const auto* forward = std::get_if<cluster::Forward>(&body))
     return std::holds_alternative<cluster::PutRequest>(forward->request) ? kClosed : kTaken;
-  using cluster::ComparePartitions, cluster::ReadPage, cluster::ReadRow, cluster::WriteRows;
-  return cluster::is_one_of<ReadRow, ReadPage, WriteRows, ComparePartitions>(body) ? std::optional(kTaken)
-                                                                                   : std::nullopt;
+  using cluster::ComparePartitions, cluster::HandOver, cluster::ReadPage, cluster::ReadRow, cluster::WriteRows;
+  if (cluster::is_one_of<ReadRow, ReadPage, WriteRows, HandOver, ComparePartitions>(body)) return kTaken;
+  return std::nullopt;
 }
 
 }  // namespace
@@ -177,7 +180,7 @@ void Host::admit(Asked asked) {
 
 /// Serves a request after the puts that programs have made before it.
 void Host::pass_queue(Asked& asked) {
-  const auto until = awaited_by(asked.request);
+  const auto until = awaited_by(asked.request, queue_.owner());
   const bool is_flush = std::holds_alternative<cluster::FlushRequest>(asked.request);
   if (!until || (queue_.reaches(*until) && !is_flush)) {
     dispatch(asked);

@@ -105,7 +105,9 @@ void QueueReader::flush() {
 
 bool QueueReader::release_one() {
   const auto ready = std::ranges::find_if(waiting_, [this](const Waiting& one) {
-    return holds(one.until, one.end) || (stuck_ && !holds(Until::kTaken, one.end));
+    // A reader on another host must find all of the puts that are on their way, or none.
+    const bool may_fail = stuck_ && (one.until != Until::kGivenUp || queue_->is_done(taken_));
+    return holds(one.until, one.end) || (may_fail && !holds(Until::kTaken, one.end));
   });
   if (ready == waiting_.end()) return false;
   const auto one = std::move(*ready);

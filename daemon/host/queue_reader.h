@@ -47,6 +47,8 @@ class QueueReader {
   void tick();
   /// Closes the queue for good.
   void stop();
+  /// Returns the mount that the queue belongs to, if there is a queue.
+  std::optional<ClientId> owner() const { return queue_ ? std::optional(queue_->owner()) : std::nullopt; }
   /// Whether no put and no caller waits.
   bool idle() const { return waiting_.empty() && (!queue_ || queue_->done() == queue_->state().head); }
 

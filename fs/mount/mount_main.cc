@@ -286,14 +286,22 @@ bool publish_everything(Mount& mount) {
     const auto done = cluster::wait_for(mount.strand, std::move(task));
     if (!done) spdlog::error("publishing {} files: {}", left.size(), done.error().text);
   }
-  if (const auto flushed = cluster::wait_for(mount.strand, mount.client->flush()); !flushed)
-    spdlog::warn("the last changes wait in memory for kinfsd: {}", flushed.error().text);
+  const auto flushed = cluster::wait_for(mount.strand, mount.client->flush());
   const std::lock_guard lock(mount.strand);
   auto left = mount.filesystem->unpublished();
   for (auto& words : mount.filesystem->take_given_up()) left.push_back(std::move(words));
-  if (left.empty()) return true;
-  const auto words =
-      fmt::format("lost, because it could not be published: the last changes to {}", fmt::join(left, ", "));
+  if (left.empty() && flushed) return true;
+  std::vector<std::string> lines;
+  if (!left.empty())
+    lines.push_back(
+        fmt::format("lost, because it could not be published: the last changes to {}", fmt::join(left, ", ")));
+  if (!flushed) {
+    lines.push_back(
+        fmt::format("the last closed files wait in memory, and are lost if this machine is shut down before kinfsd can "
+                    "store them: {}",
+                    flushed.error().text));
+  }
+  const auto words = fmt::format("{}", fmt::join(lines, "; "));
   spdlog::critical("{}", words);
   if (const auto noted = write_whole_file(lost_note(::getpid(), ::geteuid()), words, 0600); !noted) {
     spdlog::error("{}", noted.error().text);

@@ -35,6 +35,8 @@ for number in range(3):
 
 
 class StalledDisk(Joining):
+    mount = "kinfs mount"
+
     def setUp(self) -> None:
         self.hosts = Hosts(2, disk_mib=1024)
         self.addCleanup(self.hosts.end)
@@ -56,7 +58,7 @@ class StalledDisk(Joining):
         self.assertEqual(ends, [(b"", 0)] * len(programs))
 
     def mount_again(self) -> None:
-        self.host.must("sh", "-ec", f"kinfs umount {SHARED}; kinfs mount home {SHARED}")
+        self.host.must("sh", "-ec", f"kinfs umount {SHARED}; {self.mount} home {SHARED}")
 
     @contextlib.contextmanager
     def frozen(self) -> Iterator[None]:
@@ -161,9 +163,12 @@ class Waiting(StalledDisk):
 
 
 class Killing(StalledDisk):
+    mount = "mount.kinfs -o writethrough"  # or the queue would answer some of these calls
+
     def setUp(self) -> None:
         super().setUp()
         self.init(self.host, "--mount", SHARED)
+        self.mount_again()
 
     def kill_while_waiting(self, *scripts: str) -> None:
         """Each script must end with the `exec` of a program that waits for the daemon."""

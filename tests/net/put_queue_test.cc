@@ -61,6 +61,14 @@ TEST_F(Queue, AFullRingTakesNothingUntilPutsAreDone) {
   }
 }
 
+TEST_F(Queue, APutThatCannotBeReadTakesNoOtherWithIt) {
+  ASSERT_TRUE(mount->add(mount->state(), PutRequest{}));
+  ASSERT_TRUE(add("good"));
+  PutQueue::Position at = 0;
+  EXPECT_FALSE(daemon->read(&at));
+  EXPECT_EQ(daemon->read(&at).value().rows.at(0).sort_key, "good");
+}
+
 TEST_F(Queue, AFileOfAnotherSizeOrLayoutIsNotUsed) {
   const auto size = std::filesystem::file_size(path);
   std::filesystem::resize_file(path, 0);

@@ -39,6 +39,7 @@ class AloneRun {
   Task<Result<Unit>> make_object(SimMount& mount, std::uint64_t folder, int number);
   Task<Result<int>> check_branch(SimMount& mount, int least);
   Task<Unit> visit(std::size_t host);
+  Task<Unit> look_again(SimMount& mount);
   void strike();
   /// Returns the number of commits that are not in the tail.
   int done() const;
@@ -50,6 +51,7 @@ class AloneRun {
   std::size_t programs_ = 0;
   std::uint32_t last_thread_ = 0;
   RunResult result_;
+  bool had_power_cut_ = false;
   // Of the present round:
   SimMount* worker_ = nullptr;
   std::string folder_;
@@ -148,6 +150,13 @@ Task<Unit> AloneRun::visit(std::size_t host) {
   co_return Unit{};
 }
 
+/// A program wakes another mount of the worker's host, which remembers the folder.
+Task<Unit> AloneRun::look_again(SimMount& mount) {
+  co_await rest(world_, world_.between(0, 4000));
+  (void)co_await check_branch(mount, static_cast<int>(commits_.size()));
+  co_return Unit{};
+}
+
 void AloneRun::strike() {
   const auto home = worker_->client().home(), other = (home + 1) % world_.hosts();
   world_.trace(fmt::format("mishap {} for host{}", static_cast<int>(mishap_), home + 1));
@@ -175,6 +184,12 @@ void AloneRun::play_round(int round) {
   commits_.clear();
   winners_.clear();
   degraded_before_ = world_.counters().degraded_puts;
+  auto& neighbour = new_mount(home);
+  if (world_.chance() < 0.3) {
+    (void)run_to_end(world_, neighbour.mkdir(fs::kRootNode, folder_, caller()));
+    (void)run_to_end(world_, check_branch(neighbour, 0));
+    world_.run_until(world_.now_us() + 8'000'000);  // its lease ends
+  }
   goes_on_ = true;
   start(work());
   const auto commits = world_.between(1, kMostCommits / 2);
@@ -187,6 +202,7 @@ void AloneRun::play_round(int round) {
   mishap_ = static_cast<Mishap>(world_.random()() % static_cast<int>(Mishap::kKinds));
   const int kept = mishap_ != Mishap::kPowerCut ? 0 : world_.write_quorum() > 1 && !world_.roams(home) ? done() : 0;
   strike();
+  for (int program = 0; mishap_ == Mishap::kNone && program < 6; ++program) start(look_again(neighbour));
   const auto guest = world_.chance() < 0.7 ? (home + 1) % world_.hosts() : world_.random()() % world_.hosts();
   if (guest == home ? mishap_ <= Mishap::kFull : !world_.roams(guest)) start(visit(guest));
   pass_ms(100);
@@ -198,6 +214,7 @@ void AloneRun::play_round(int round) {
   await_programs(0);
   (void)run_to_end(world_, worker_->files().publish_all());
   worker_->die();
+  neighbour.die();
   world_.run_until(world_.now_us() + 3'000'000);
   for (std::size_t host = 0; host < world_.hosts(); ++host) {
     const auto since_us = world_.now_us();
@@ -207,6 +224,8 @@ void AloneRun::play_round(int round) {
   auto& judge = new_mount(world_.random()() % world_.hosts());
   const int least = mishap_ == Mishap::kPowerCut ? kept : static_cast<int>(commits_.size());
   if (!run_to_end(world_, check_branch(judge, least))) complain("the branch cannot be read in the end");
+  had_power_cut_ |= mishap_ == Mishap::kPowerCut;
+  if (!had_power_cut_ && world_.counters().unknown_own_dots != 0) complain("a host takes its disk for an old copy");
   judge.die();
   world_.run_until(world_.now_us() + 4'000'000);  // all leases end
 }

@@ -99,6 +99,7 @@ Task<bool> LeaseRun::take_step(SimMount* mount, std::shared_ptr<Name> name) {
     is_done = (co_await mount->save(fs::kRootNode, name->text, std::to_string(name->begun), caller)).has_value();
   }
   if (client.roams()) {  // as `kinfs sync` does
+    is_done = (co_await client.flush()) && is_done;
     while (world_.node(client.home()).only_here() > 0) co_await rest(world_, 1000);
     co_return is_done;
   }

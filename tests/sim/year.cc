@@ -86,6 +86,7 @@ std::size_t Year::join(bool roams) {
   end_change();
   wait_for("a new host knew that it is in", [&] { return !world_.node(host).layouts().changing(); });
   if (roams) wait_for("a new laptop had its first copy", [&] { return world_.node(host).has_first_copy(); });
+  world_.write_back(host);  // hours pass before the next day may cut its power
   return host;
 }
 

@@ -21,10 +21,11 @@ bool WriteGate::has_lease(NodeId holder) const {
   return it != grants_.end() && now_ms() < it->second.until_ms;
 }
 
-bool WriteGate::has_leases() const {
-  return now_ms() < unknown_until_ms_ || feed_.has_leases() ||
-         std::ranges::any_of(grants_, [this](const auto& entry) { return now_ms() < entry.second.until_ms; });
+bool WriteGate::has_holders() const {
+  return std::ranges::any_of(grants_, [this](const auto& entry) { return now_ms() < entry.second.until_ms; });
 }
+
+bool WriteGate::has_leases() const { return now_ms() < unknown_until_ms_ || feed_.has_leases() || has_holders(); }
 
 std::optional<LeaseGrant> WriteGate::grant(const Message& message, const AskLease& ask) {
   if (!takes_part_in_leases(run_, ring_, disk_) || message.layout != ring_.placement.head().id()) return {};

@@ -44,6 +44,8 @@ class WriteGate : Uses<Run, const Ring, const OwnDisk, Network> {
   /// Whether a lease that this node has granted, to a host or to a mount, may still last.
   bool has_leases() const;
   bool has_lease(NodeId holder) const;
+  /// Whether another host holds one.
+  bool has_holders() const;
 
   /// Returns false if nobody must be waited for. Otherwise next() hands out `then` when the wait is over. Write::rows
   /// is not called after this returns.

@@ -75,6 +75,7 @@ class Family {
   }
   void remove(std::size_t host, const std::string& name) {
     EXPECT_TRUE(run_to_end(world, mounts_[host].files().unlink(fs::kRootNode, name, {})));
+    EXPECT_TRUE(run_to_end(world, mounts_[host].client().flush()));  // the store has it before a test measures that
   }
   void rename(std::size_t host, const std::string& from, const std::string& to) {
     EXPECT_TRUE(run_to_end(world, mounts_[host].files().rename(fs::kRootNode, from, fs::kRootNode, to, {}, {})));
