@@ -180,7 +180,10 @@ void Host::admit(Asked asked) {
 
 /// Serves a request after the puts that programs have made before it.
 void Host::pass_queue(Asked& asked) {
-  const auto until = awaited_by(asked.request, queue_.owner());
+  auto until = awaited_by(asked.request, queue_.owner());
+  if (config_.node.bug == cluster::PlantedBug::kReadPastQueue &&
+      std::holds_alternative<cluster::ChangesRequest>(asked.request))
+    until.reset();
   const bool is_flush = std::holds_alternative<cluster::FlushRequest>(asked.request);
   if (!until || (queue_.reaches(*until) && !is_flush)) {
     dispatch(asked);
