@@ -166,7 +166,7 @@ class Round:
 
     def measure(self, name: str, cold: bool) -> dict[str, float]:
         units, seconds, trips, repeats, folder = 0.0, 0.0, 0, 0, 0
-        latencies, lags = [], []
+        latencies, lag = [], None
         if name not in READS and self.peer.can("rest"):
             self.peer.ask("rest")
         while repeats == 0 or seconds < self.options.seconds:
@@ -181,17 +181,16 @@ class Round:
             began = time.perf_counter()
             units += WORK[name](place)
             seconds += place.seconds or time.perf_counter() - began
-            if name not in READS:
-                lags.append(self.settle())
+            if name not in READS and seconds >= self.options.seconds:  # only at the end, since it uses other hosts
+                lag = self.settle()
             trips += self.round_trips()
             latencies += place.latencies
             self.done.add((name, folder))
             repeats += 1
         result = {"rate": units / seconds, "seconds": seconds}
-        if lags:
+        if lag is not None:
             compare_hosts(self.peer, f"bench/{folder}")
-        if lags and self.peer.can("settle"):
-            result["lag_s"] = max(lags)
+            result |= {"lag_s": lag} if self.peer.can("settle") else {}
         if self.peer.can("round_trips"):
             result["round_trips"] = trips / units
         if latencies:
