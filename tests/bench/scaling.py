@@ -23,7 +23,7 @@ from lab import Lab, program, write  # noqa: E402
 
 SERVER, LAPTOP = 1, 2
 # Each runs in the top folder. The command before a semicolon is not timed. $N is new for each call.
-ON_SERVER = ["status", "copies", "ring", "nodes", "people", "history", "volume list", "token list", "local",
+ON_SERVER = ["status", "copies", "ring", "nodes", "people", "history", "volume list", "token list", "local --list",
              "conflicts", "diff 0/disputed", "log big/0", "log 0/0", "snapshot list", "snapshot create one$N 0",
              "snapshot create all$N", "kinfs snapshot create gone$N 0; snapshot remove gone$N",
              "rm big/1; restore big/1", "rm -r 1; restore 1", "restore --at 0s --dry-run .",
