@@ -210,7 +210,8 @@ Task<Result<Unit>> SnapshotCare::work() {
   for (std::ptrdiff_t lookups = 0; !pass_.keys.empty() && lookups < kEndLookupsAtOnce;) {
     const auto key = *pass_.keys.begin();
     fs::Snapshots::Ends chosen;
-    for (std::ptrdiff_t i = 0; i < pass_.ends; ++i) {
+    // A removed snapshot gets nothing, so a damaged one holds up the others only until then.
+    for (std::ptrdiff_t i = 0; i < pass_.ends && keys_.contains(key); ++i) {
       auto looked = choose(key, ends_.begin()[i], &chosen);
       if (!looked) co_return pass(std::move(looked));
     }
