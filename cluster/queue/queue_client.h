@@ -21,7 +21,7 @@ class QueueClient : public RequestClient {
  public:
   /// No put is added while the oldest one of the tail has waited for so long.
   static constexpr std::int64_t kMostTailMs = 250;
-  /// Of all rows of a put, as they are afterwards.
+  /// The rows of one put may have so many bytes afterwards.
   static constexpr std::size_t kMostQueuedBytes = 128 << 10;
 
   using RequestClient::RequestClient;

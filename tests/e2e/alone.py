@@ -16,8 +16,8 @@ KILLS = e2e.number_of("--kills", 3)  # for each kind of host
 FILES = 300
 
 
-class Laptop(e2e.LabTest):
-    hosts, options, worker = 2, ("--roaming",), 2
+class Alone(e2e.LabTest):
+    worker = 1
 
     def waits(self):
         return self.lab.requests(self.worker, "gets", "puts", "flushes")
@@ -31,6 +31,10 @@ class Laptop(e2e.LabTest):
             return self.waits() - before < 5
         os.listdir(self.path(self.worker))
         wait_until(answers_first, 30, "the mount answers first", pause_s=0.2)
+
+
+class Laptop(Alone):
+    hosts, options, worker = 2, ("--roaming",), 2
 
     def work(self, folder):
         """Makes, renames and removes names. Returns those that are left."""
@@ -102,6 +106,40 @@ class Near(Laptop):
         write(self.path(2, "there"), "2")
         self.lab.heal()
         self.lab.hold({"here": "1", "there": "2"}, self.folder, seconds=20)
+
+
+class DaemonAway(Alone):
+    hosts = 1
+
+    def stop_daemon_behind_a_tail(self):
+        """Returns the daemon's number. Only the queue has the file "tail" then."""
+        self.become_alone()
+        daemon = next(pid for pid, words in e2e.processes_of(self.lab.root) if words.split()[0].endswith("kinfsd"))
+        os.kill(daemon, signal.SIGSTOP)
+        write(self.path(1, "tail"), "closed")
+        return daemon
+
+    def test_the_tail_ends_after_a_quarter_of_a_second(self):
+        daemon = self.stop_daemon_behind_a_tail()
+        time.sleep(0.3)  # tidy: allow sleep, the bound that kinfs(7) states
+        before = read(self.lab.state("host1", "kinfsd.sock.queue"))
+        late = threading.Thread(target=write, args=(self.path(1, "late"), "too late for the queue"))
+        late.start()
+        late.join(1)
+        after = read(self.lab.state("host1", "kinfsd.sock.queue"))
+        os.kill(daemon, signal.SIGCONT)
+        late.join()
+        self.assertTrue(b"closed" in before and after == before)
+        self.assertEqual(read(self.path(1, "late")), b"too late for the queue")
+
+    def test_an_unmount_tells_of_a_tail_that_is_stored_nowhere(self):
+        os.kill(self.stop_daemon_behind_a_tail(), signal.SIGKILL)
+        done = self.lab.kinfs(1, "umount", self.lab.at(1))
+        self.lab.lab("kill", 1)
+        self.lab.lab("start", 1)
+        self.assertNotEqual(done.returncode, 0)
+        self.assertIn(b"the last closed files wait in memory", done.stderr)
+        self.assertEqual(read(self.path(1, "tail")), b"closed")
 
 
 class WriteThrough(e2e.LabTest):

@@ -52,7 +52,7 @@ class AloneRun {
   std::uint32_t last_thread_ = 0;
   RunResult result_;
   bool had_power_cut_ = false;
-  // Of the present round:
+  // These belong to the present round:
   SimMount* worker_ = nullptr;
   std::string folder_;
   Mishap mishap_ = Mishap::kNone;
