@@ -128,6 +128,10 @@ void RowCache::store_own(const DirectoryId& id, Row row, const DirectoryAttribut
   d.is_filled = false;
 }
 
+void RowCache::store_place(const DirectoryId& id, std::shared_ptr<const PlaceState> place) {
+  if (const auto it = directories_.find(id); it != directories_.end()) it->second.place = std::move(place);
+}
+
 void RowCache::changed(const DirectoryId& id, const PartitionStat& stat) {
   const auto it = directories_.find(id);
   if (it == directories_.end()) return;
@@ -251,6 +255,14 @@ std::optional<DirectoryPage> RowCache::page(const DirectoryId& id, const Bytes& 
   }
   out.complete = key == names->end();
   if (!out.complete) out.next = *std::prev(key) + '\0';
+  return out;
+}
+
+std::optional<DirectoryPage> RowCache::first_page(const DirectoryId& id) const {
+  const auto* directory = find(id);
+  if (directory == nullptr || !directory->place || !can_follow(id, directory->place->asked)) return std::nullopt;
+  auto out = page(id, Bytes());
+  if (out) out->place = *directory->place;
   return out;
 }
 

@@ -56,6 +56,8 @@ class RowCache {
   /// directory for thread `made_by`, so that there are no names in it.
   void store_own(const DirectoryId& id, Row row, const DirectoryAttributes& attributes, std::optional<Moment> empty,
                  std::uint32_t made_by);
+  /// See DirectoryState::place. Does nothing for an unknown directory.
+  void store_place(const DirectoryId& id, std::shared_ptr<const PlaceState> place);
   /// An own put changed the directory's times.
   void changed(const DirectoryId& id, const PartitionStat& stat);
   /// A pass over all rows of a directory has stored them. Absent names are known from now on, unless the pass missed a
@@ -89,6 +91,8 @@ class RowCache {
   /// Returns the rows from sort key `from` on, without the place and those of removed files; nullopt unless they are
   /// all followed.
   std::optional<DirectoryPage> page(const DirectoryId& id, const Bytes& from) const;
+  /// Returns the first such page with the place; nullopt unless that is followed too.
+  std::optional<DirectoryPage> first_page(const DirectoryId& id) const;
 
  private:
   struct Slot {

@@ -100,6 +100,7 @@ Task<Result<DirectoryPage>> RowClient::scan(DirectoryId id, Bytes from, Moment b
   const bool from_start = from.empty();
   if (from_start) cache_.pass_begins(id);
   const auto sent = fresh_.now();
+  const auto place_puts = place_puts_;
   ScanLimit limit;
   auto got = co_await client_.scan(volume_, partition_key(id), from, limit);
   if (!got) co_return pass(std::move(got));
@@ -119,6 +120,8 @@ Task<Result<DirectoryPage>> RowClient::scan(DirectoryId id, Bytes from, Moment b
     page.rows.emplace_back(name, cache_.store(RowId{id, name}, std::move(row), {sent}));
   }
   cache_.store_directory(id, std::move(own), got->stat, sent);
+  if (from_start && !got->degraded && place_puts == place_puts_)
+    cache_.store_place(id, std::make_shared<PlaceState>(page.place));
   if (got->degraded) cache_.missed(id);
   cache_.paged(id, sent, from, page);
   subdirectories_.paged(id, from, page, got->stat, sent);
@@ -159,7 +162,10 @@ Task<Result<RowClient::Inside>> RowClient::look_inside(DirectoryId id) {
   Bytes from;
   for (bool more = true; more;) {
     const bool is_first = from.empty();
-    auto page = co_await scan(id, std::move(from), began);
+    auto known = is_first ? cache_.first_page(id) : cache_.page(id, from);
+    Result<DirectoryPage> page;
+    if (known) page = std::move(*known);
+    if (!known) page = co_await scan(id, std::move(from), began);
     if (!page) co_return pass(std::move(page));
     if (is_first) inside.place = std::move(page->place);
     for (const auto& [name, row] : page->rows) {
@@ -510,6 +516,8 @@ Task<Result<bool>> RowClient::put_place(DirectoryId id, PlaceState before, Direc
   if (trust_.holds() && cache_.can_follow(id, before.asked)) current.push_back(&shown->row);
   auto sending = send(partition_key(id), rows, options, std::move(current));
   auto done = co_await sending;
+  ++place_puts_;
+  cache_.store_place(id, nullptr);
   if (!done) co_return pass(std::move(done));
   co_return done->unseen.empty();
 }

@@ -51,7 +51,7 @@ class RowClient {
   Task<Unit> count_subdirectories(DirectoryId id);
   /// Where a directory is: always asked for.
   Task<Result<PlaceState>> place(DirectoryId id);
-  /// Whether there are names in a directory: always asked for.
+  /// Whether there are names in a directory: asked for, unless its rows are followed.
   struct Inside {
     bool has_names = false;
     std::vector<DirectoryId> only_directories;  // empty unless all names are directories
@@ -182,6 +182,7 @@ class RowClient {
   };
   std::optional<Counted> counted_;  // by the last count_subdirectories()
   std::uint64_t puts_ = 0;          // of names, that have ended
+  std::uint64_t place_puts_ = 0;    // that have ended
   std::array<Moment, 1024> put_into_{};  // by the hash of a directory: when the last of these ended
   UnsyncedRows unsynced_;
   Undoer undoer_{client_, *this};

@@ -45,6 +45,13 @@ struct RowState : Known {
 };
 using RowPtr = std::shared_ptr<const RowState>;
 
+/// The row that says where a directory is.
+struct PlaceState {
+  Row row;
+  DirectoryPlace place;
+  Moment asked = {};  // when it was asked for
+};
+
 struct DirectoryState : Known {
   Row row;
   DirectoryAttributes attributes;
@@ -53,16 +60,10 @@ struct DirectoryState : Known {
   std::uint32_t made_by = 0;       // the thread for which this mount has just made it; 0: complete for another reason
   bool is_filled = false;          // by this mount, since it has made the directory
   Moment gap;                      // when a row of it was forgotten, or a pass over it missed some
+  std::shared_ptr<const PlaceState> place;  // as the last pass has found it; null after a put of this mount
   std::int64_t mtime_ns() const {
     return attributes.mtime_set >= stat.last_hlc ? attributes.mtime_ns : stat.last_time_ns;
   }
-};
-
-/// The row that says where a directory is.
-struct PlaceState {
-  Row row;
-  DirectoryPlace place;
-  Moment asked = {};  // when it was asked for
 };
 
 struct DirectoryPage {

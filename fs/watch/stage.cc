@@ -87,6 +87,7 @@ Task<Stage::Rows> Stage::fetch(Filesystem* filesystem, NameChange change) {
     co_return out;
   }
   if (change.leads_to && change.kind == NameChange::Kind::kRemoved) {
+    if (shared.rows.hears()) shared.rows.heard_of({*change.leads_to, ""});
     const auto inside = co_await shared.rows.look_inside(*change.leads_to);
     out.is_empty = inside && !inside->has_names && inside->unseen.empty() &&
                    filesystem->files_.created_in(*change.leads_to).empty();

@@ -53,6 +53,17 @@ class Laptop(Alone):
         self.assertLess(self.waits() - before, FILES)
         self.lab.hold(left, self.folder)
 
+    def test_a_folder_that_was_listed_is_removed_without_a_round_trip(self):
+        self.become_alone()
+        for n in range(FILES):
+            os.mkdir(self.path(self.worker, str(n)))
+            os.listdir(self.path(self.worker, str(n)))
+        before = self.waits()
+        for n in range(FILES):
+            os.rmdir(self.path(self.worker, str(n)))
+        self.assertLess(self.waits() - before, FILES / 2)
+        self.lab.hold({}, self.folder)
+
     def test_kills_lose_no_closed_file(self):
         dice = random.Random(1)
         for kill in range(KILLS):
