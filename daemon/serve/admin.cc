@@ -14,6 +14,7 @@
 #include "fs/settle/finder.h"
 #include "storage/base/hashed_bytes.h"
 #include "storage/disk/damage.h"
+#include "storage/disk/data_directory.h"
 
 namespace kinfs::daemon {
 namespace {
@@ -35,6 +36,10 @@ bool parse_number(const std::string& text, T& out) {
 std::uint64_t value_of(NodeId id) { return static_cast<std::uint64_t>(id); }
 
 void report_database(const std::string& data_dir, Status& status) {
+  if (is_on_read_only_disk(data_dir)) {
+    std::erase_if(status.problems, [](const Problem& one) { return one.kind == Problem::Kind::kFailedWrites; });
+    status.add_own(Problem::Kind::kFailedWrites, "has a disk that has become read-only", kReadOnlyAdvice);
+  }
   status.database.damage = noted_damage(data_dir);
   status.database.kept = kept_databases(data_dir);
   if (!status.database.damage.empty())

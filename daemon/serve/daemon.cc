@@ -603,6 +603,7 @@ void Daemon::Impl::stop_when_idle() {
 void Daemon::Impl::look_for_damage() {
   if (stopping_since) return;
   const bool is_stuck = store->must_be_reopened() || (local && local->store().must_be_reopened());
+  if (is_stuck && is_on_read_only_disk(config.data_dir)) return;  // it could not start again, and still serves reads
   if (is_stuck && EventLoop::mono_ms() - opened_ms >= kReopenAgainMs) {
     spdlog::error("the database takes no writes any more, after a disk error: restarting to open it again");
     return begin_anew();

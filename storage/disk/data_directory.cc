@@ -9,6 +9,7 @@
 
 #include <cerrno>
 #include <charconv>
+#include <cstdlib>
 #include <filesystem>
 #include <fstream>
 #include <system_error>
@@ -33,9 +34,11 @@ tl::unexpected<Error> errno_error(std::string_view what, const std::string& path
                 fmt::format("{} {}: {}; it must belong to the user that runs kinfsd", what, path, reason));
   }
   if (error == EROFS) {
-    return fail(Errc::kIo, fmt::format("{} {}: {}; as a service kinfsd may write only where its unit says: add the "
-                                       "directory as ReadWritePaths= (systemctl edit kinfsd)",
-                                       what, path, reason));
+    const auto* of_unit = std::getenv("INVOCATION_ID") == nullptr
+                              ? ""
+                              : ". If the disk is writable, the service's unit does not let it write there: add the "
+                                "directory as ReadWritePaths= (systemctl edit kinfsd)";
+    return fail(Errc::kIo, fmt::format("{} {}: {}; {}{}", what, path, reason, kReadOnlyAdvice, of_unit));
   }
   return file_error(what, path, error);
 }
@@ -193,6 +196,11 @@ bool lacks_holes(const std::string& folder) {
   const bool lacks = fails_in(Descriptor(named));
   ::unlink(name.c_str());
   return lacks;
+}
+
+bool is_on_read_only_disk(const std::string& path) {
+  // Later kernels do not show it in the flags of the mount.
+  return !Descriptor(::open((path + std::string(kFormatFile)).c_str(), O_WRONLY | O_CLOEXEC)) && errno == EROFS;
 }
 
 }  // namespace kinfs

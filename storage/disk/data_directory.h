@@ -58,4 +58,10 @@ class DataDirectory {
 /// temporary file there, or in the nearest folder above that exists.
 bool lacks_holes(const std::string& folder);
 
+/// Whether the disk of the data directory at `path` refuses all writes.
+bool is_on_read_only_disk(const std::string& path);
+inline constexpr const char* kReadOnlyAdvice =
+    "Linux makes a disk read-only after an error, which `dmesg` shows. Reboot, so that the disk is checked; if it is "
+    "failing, see `kinfs help replace-disk`";
+
 }  // namespace kinfs

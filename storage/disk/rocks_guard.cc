@@ -17,6 +17,22 @@ constexpr const char* kRefusalWords = "a compaction must leave the reserve free"
 thread_local std::string family_of_next_file;
 thread_local const std::atomic<bool>* stop_of_descent = nullptr;
 
+/// RocksDB's file of messages. Debian's build fails an assertion at the next message after a failed write, so this file
+/// reports none.
+class MessageFile : public rocksdb::FSWritableFileOwnerWrapper {
+ public:
+  using FSWritableFileOwnerWrapper::FSWritableFileOwnerWrapper;
+  rocksdb::IOStatus Append(const rocksdb::Slice& data, const rocksdb::IOOptions& options,
+                           rocksdb::IODebugContext* debug) override {
+    FSWritableFileOwnerWrapper::Append(data, options, debug).PermitUncheckedError();
+    return rocksdb::IOStatus::OK();
+  }
+  rocksdb::IOStatus Append(const rocksdb::Slice& data, const rocksdb::IOOptions& options,
+                           const rocksdb::DataVerificationInfo& /*sum*/, rocksdb::IODebugContext* debug) override {
+    return Append(data, options, debug);
+  }
+};
+
 }  // namespace
 
 class RocksGuard::File : public rocksdb::FSWritableFileOwnerWrapper {
@@ -65,8 +81,18 @@ class RocksGuard::Files : public rocksdb::FileSystemWrapper {
                                     rocksdb::IODebugContext* debug) override {
     auto family = std::exchange(family_of_next_file, {});
     auto status = target()->NewWritableFile(name, options, out, debug);
-    if (status.ok()) *out = std::make_unique<File>(std::move(*out), guard_, name, std::move(family));
+    if (!status.ok()) return status;
+    if (name.ends_with("/LOG")) {
+      *out = std::make_unique<MessageFile>(std::move(*out));
+    } else {
+      *out = std::make_unique<File>(std::move(*out), guard_, name, std::move(family));
+    }
     return status;
+  }
+  /// The wrapper would pass NewWritableFile() by.
+  rocksdb::IOStatus NewLogger(const std::string& name, const rocksdb::IOOptions& options,
+                              std::shared_ptr<rocksdb::Logger>* out, rocksdb::IODebugContext* debug) override {
+    return FileSystem::NewLogger(name, options, out, debug);  // NOLINT(bugprone-parent-virtual-call)
   }
 
  private:

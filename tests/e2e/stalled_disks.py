@@ -9,7 +9,7 @@ from collections.abc import Iterator
 
 import lab as e2e
 from hosts import SHARED, Hosts
-from joining import UNREACHABLE, Joining
+from joining import ATTENTION, UNREACHABLE, Joining
 from lab import SLACK, read, wait_until, write
 
 DATA = "/var/lib/kinfs"
@@ -226,6 +226,25 @@ signal.pause()" """)
                 self.mount_again()
                 self.assertEqual(self.shell("grep -r . | sort"), shown)
                 self.assertIn("a/file:later\n", shown)
+
+
+class ReadOnly(StalledDisk):
+    def test_the_disk_is_named_and_can_be_read(self) -> None:
+        host = self.host
+        host.must("mount", "-o", "remount,errors=remount-ro", DATA)
+        self.init(host, "--mount", SHARED)
+        self.shell("echo old >note; sync note")
+        disk = os.path.basename(host.must("findmnt", "-no", "SOURCE", DATA).split()[-1])
+        write(f"/sys/fs/ext4/{disk}/trigger_fs_error", "a test")
+        wait_until(lambda: host.run("touch", DATA + "/probe").returncode != 0, 10, "the disk is read-only")
+        self.assertNotEqual(host.run("dd", "if=/etc/hostname", f"of={SHARED}/new", "conv=fsync").returncode, 0)
+        self.says(host.run("kinfs", "status"), ATTENTION, "has become read-only", "dmesg")
+        self.assertEqual(self.shell("cat note"), "old\n")
+        host.signal(signal.SIGTERM, "kinfsd")
+        wait_until(lambda: not host.pids("kinfsd"), 20, "the daemon ends")
+        self.assertNotIn("Assertion", host.log())
+        said = self.says(host.run("env", "-u", "INVOCATION_ID", "kinfsd"), None, "Read-only file system", "dmesg")
+        self.assertNotIn("ReadWritePaths", said)
 
 
 if __name__ == "__main__":
