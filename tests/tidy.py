@@ -72,6 +72,7 @@ ADAPTERS = {  # start of an include -> the files that may
     "microhttpd.h": {"daemon/serve/http/server.cc"},
     "curl/": {"cluster/client/library/transport.cc"},
     "libmount": {"fs/mount/mount_table.cc"},
+    "unicase.h": {"daemon/web/name_filter.cc"},
     "git2": {"fs/settle/text.cc", "daemon/cli/ignore/git_index.cc"},
     "systemd/": {"daemon/serve/notify.cc", "daemon/cli/desktop/notices.cc"},
     "crypto++/": {"storage/base/bytes.cc"},

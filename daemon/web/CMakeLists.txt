@@ -11,10 +11,10 @@ file(CONFIGURE OUTPUT page_files.inc CONTENT "@page_entries@" @ONLY)
 
 add_library(kinfs_web STATIC shown_tree.cc overview.cc recent_changes.cc conflict_calls.cc history_calls.cc
             restore_calls.cc host_calls.cc downloads.cc http_server.cc peer_user.cc web.cc page_files.cc
-            file_calls.cc snapshot_calls.cc)
+            file_calls.cc snapshot_calls.cc name_filter.cc)
 set_target_properties(kinfs_web PROPERTIES UNITY_BUILD_BATCH_SIZE 0)
 set_source_files_properties(page_files.cc PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
 target_include_directories(kinfs_web PRIVATE ${CMAKE_CURRENT_BINARY_DIR})
-target_link_libraries(kinfs_web PUBLIC kinfs_cli)
+target_link_libraries(kinfs_web PUBLIC kinfs_cli PRIVATE unistring)
 target_compile_options(kinfs_web PRIVATE ${KINFS_RUN_ONCE})
 kinfs_precompile(command kinfs_web)

@@ -4,9 +4,11 @@
 #include <cstring>
 
 #include "daemon/base/numbers.h"
+#include "daemon/cli/common/conflict_search.h"
 #include "daemon/cli/common/copy_counts.h"
 #include "daemon/cli/local/local_calls.h"
 #include "daemon/web/history_calls.h"
+#include "daemon/web/name_filter.h"
 #include "fs/merge/lock_files.h"
 
 namespace kinfs::daemon {
@@ -21,15 +23,14 @@ struct FolderName {
 };
 
 /// Reads no attributes, since a folder may have a hundred thousand names.
-Result<std::vector<FolderName>> sorted_names(const std::string& folder, const std::string& part) {
+Result<std::vector<FolderName>> sorted_names(const std::string& folder, const NameFilter& filter) {
   std::vector<FolderName> out;
   std::error_code error, ignored;
   if (std::filesystem::is_symlink(folder, ignored))
     return fail(Errc::kInvalid, printable(folder) + " is a symbolic link");
   for (std::filesystem::directory_iterator it(folder, error), end; it != end; it.increment(error)) {
     std::string name = it->path().filename();
-    if (::strcasestr(name.c_str(), part.c_str()) != nullptr)
-      out.push_back({it->is_symlink(ignored) || !it->is_directory(ignored), std::move(name)});
+    if (filter.fits(name)) out.push_back({it->is_symlink(ignored) || !it->is_directory(ignored), std::move(name)});
   }
   errno = error.value();
   if (error) return failure_at("list", folder);
@@ -72,11 +73,26 @@ Result<std::map<std::string, Json>> copies_of_names(const std::string& folder, s
   return out;
 }
 
+/// Returns the marks of the names in `folder` that are versions in a conflict, by their names.
+std::map<std::string, Json> conflict_marks(const ShownTree& tree, const std::string& folder) {
+  std::map<std::string, Json> out;
+  auto session = Session::through_mount(folder);
+  const auto found = volume_conflicts(session, "", folder, /*needs_index=*/true).value_or(settle::Findings());
+  for (const auto& conflict : found.conflicts()) {
+    for (const auto& file : conflict.files()) {
+      if (file.folder() != folder) continue;
+      for (const auto& one : file.siblings())
+        out[one.name()] = {{"path", tree.for_page(conflict.path())}, {"is_sibling", one.name() != file.plain()}};
+    }
+  }
+  return out;
+}
+
 }  // namespace
 
 Result<Json> list_files(const ShownTree& tree, const WebRequest& request) {
   const auto path = tree.live(request);
-  auto all = path.and_then([&](const std::string& live) { return sorted_names(live, request["find"]); });
+  auto all = path.and_then([&](const std::string& live) { return sorted_names(live, NameFilter(request["find"])); });
   if (!all) return pass(std::move(all));
   auto folder = OpenPath::folder(*path);
   if (!folder) return pass(std::move(folder));
@@ -85,6 +101,7 @@ Result<Json> list_files(const ShownTree& tree, const WebRequest& request) {
   const auto from = std::min(static_cast<std::size_t>(wanted), last_page);
   const auto page = std::span(*all).subspan(from, std::min(kNamesOfPage, all->size() - from));
   const auto copies = copies_of_names(*path, page);
+  const auto conflicts = conflict_marks(tree, *path);
   Json out{{"count", all->size()}, {"from", from}, {"is_local", is_local_folder(folder)}, {"entries", Json::array()}};
   if (!copies) out["uncounted"] = copies.error().text;
   for (const auto& [is_file, name] : page) {
@@ -96,6 +113,7 @@ Result<Json> list_files(const ShownTree& tree, const WebRequest& request) {
                                          {"is_local", !is_file && is_local_folder(folder->open_folder(name))}});
     if (st) entry.update({{"time", page_time(st->st_mtim)}, {"size", st->st_size}});
     if (is_file && copies && copies->contains(name)) entry["copies"] = copies->at(name);
+    if (conflicts.contains(name)) entry["conflict"] = conflicts.at(name);
   }
   return out;
 }
@@ -145,8 +163,9 @@ Result<Json> list_removed(const ShownTree& tree, const WebRequest& request) {
     }
   }
   std::ranges::stable_sort(all, std::greater(), [](const Json& one) { return one.at("time").get<std::int64_t>(); });
+  const bool has_more = all.size() > kMostRemovedNames || folders > kMostRemovalFolders;
   all.resize(std::min(all.size(), kMostRemovedNames));
-  return Json{{"entries", all}};
+  return Json{{"entries", all}, {"has_more", has_more}};
 }
 
 }  // namespace kinfs::daemon

@@ -4,6 +4,8 @@
 
 #include <algorithm>
 
+#include "daemon/web/name_filter.h"
+
 namespace kinfs::daemon {
 namespace {
 
@@ -31,13 +33,13 @@ Result<Json> file_history(const PastPath& path) {
 }
 
 /// Below .kinfs/removed/, the ctime of a name is the time of its removal.
-Result<void> add_entries(const std::filesystem::path& folder, bool is_removed, const std::string& part,
+Result<void> add_entries(const std::filesystem::path& folder, bool is_removed, const NameFilter& filter,
                          FolderEntries* out) {
   auto names = names_without_link(folder);
   if (!names) return pass(std::move(names));
   for (const auto& name : *names) {
     struct stat st {};
-    if (::strcasestr(name.c_str(), part.c_str()) == nullptr || out->contains(name)) continue;
+    if (!filter.fits(name) || out->contains(name)) continue;
     if (::lstat((folder / name).c_str(), &st) != 0) continue;
     (*out)[name] = {{"is_folder", S_ISDIR(st.st_mode)},
                     {"is_removed", is_removed},
@@ -49,11 +51,12 @@ Result<void> add_entries(const std::filesystem::path& folder, bool is_removed, c
 
 Result<Json> folder_history(const ShownTree& tree, const PastPath& path, const WebRequest& request) {
   FolderEntries entries;
+  const NameFilter filter(request["find"]);
   const auto is_absent = [](const Result<void>& result) { return !result && result.error().code == Errc::kNotFound; };
-  auto done = tree.source(request).and_then(
-      [&](const auto& folder) { return add_entries(folder, false, request["find"], &entries); });
+  auto done =
+      tree.source(request).and_then([&](const auto& folder) { return add_entries(folder, false, filter, &entries); });
   if (request["at"].empty() && (done || is_absent(done))) {
-    auto removed = add_entries(path.in("removed"), true, request["find"], &entries);
+    auto removed = add_entries(path.in("removed"), true, filter, &entries);
     if (!is_absent(removed)) done = std::move(removed);
   }
   if (is_absent(done)) {
@@ -74,7 +77,7 @@ Result<Json> folder_history(const ShownTree& tree, const PastPath& path, const W
 
 Result<FolderEntries> removed_entries(const PastPath& folder) {
   FolderEntries out;
-  return add_entries(folder.in("removed"), true, "", &out).map([&out] { return std::move(out); });
+  return add_entries(folder.in("removed"), true, NameFilter(), &out).map([&out] { return std::move(out); });
 }
 
 Result<Json> history_size(const ShownTree& tree, const WebRequest& /*request*/) {

@@ -33,29 +33,32 @@ RecentChanges::~RecentChanges() {
   thread_.join();
 }
 
-bool RecentChanges::wait(int fd, int timeout_ms) const {
-  std::array<pollfd, 2> ready{{{end_.get(), POLLIN, 0}, {fd, POLLIN, 0}}};
+bool RecentChanges::wait(const MountWatch& mount, int fd, int timeout_ms) const {
+  std::array<pollfd, 3> ready{{{end_.get(), POLLIN, 0}, {fd, POLLIN, 0}, {mount.fd(), POLLPRI, 0}}};
   ::poll(ready.data(), ready.size(), timeout_ms);
   return ready[0].revents == 0;
 }
 
 void RecentChanges::run() {
-  for (auto done = follow(); !done; done = follow()) {
+  for (;;) {
+    const MountWatch mount(tree_.top);
+    const auto done = follow(mount);
+    if (done) return;
     set_trouble(done.error().text);
     // Another try at the limit of inotify would take the watches of the user's other programs again.
-    if (done.error().code == Errc::kRefused || !wait(-1, kWatchAgainMs)) return;
+    if (done.error().code == Errc::kRefused || !wait(mount, -1, mount.check() ? kWatchAgainMs : 0)) return;
   }
 }
 
-Result<void> RecentChanges::follow() {
+Result<void> RecentChanges::follow(const MountWatch& mount) {
   if (!mount_above(tree_.top)) return fail(Errc::kUnavailable, printable(tree_.top) + " is not mounted");
   auto watch = TreeWatch::open(tree_.top, /*is_recursive=*/true);
   if (!watch) return pass(std::move(watch));
   set_trouble("");
   add_newest_files();
-  while (wait(watch->fd(), -1) && wait(-1, kGatherChangesMs)) {
+  while (wait(mount, watch->fd(), -1) && wait(mount, -1, kGatherChangesMs)) {
     std::vector<TreeEvent> events;
-    auto good = watch->take(&events);
+    auto good = watch->take(&events).and_then([&mount] { return mount.check(); });
     for (auto& event : events) add({std::move(event), page_time(wall_clock_ns())});
     if (!good) return good;
   }

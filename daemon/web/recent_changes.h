@@ -25,12 +25,12 @@ class RecentChanges {
     std::int64_t time_ms = 0;
   };
   void run();
-  Result<void> follow();
+  Result<void> follow(const MountWatch& mount);
   void add_newest_files();
   void add(Change change);
   void set_trouble(std::string words);
-  /// Waits for `fd` or the timeout. Returns false if the thread must end.
-  bool wait(int fd, int timeout_ms) const;
+  /// Waits for a change of the mounts, for `fd` or the timeout. Returns false if the thread must end.
+  bool wait(const MountWatch& mount, int fd, int timeout_ms) const;
 
   const ShownTree tree_;
   const Descriptor end_;

@@ -8,6 +8,7 @@
 #include "daemon/cli/history/restore.h"
 #include "daemon/cli/ignore/ignored_copy.h"
 #include "daemon/cli/tree/file_copy.h"
+#include "fs/merge/siblings.h"
 #include "fs/past/times.h"
 
 namespace kinfs::daemon {
@@ -39,12 +40,34 @@ Result<fs::VersionNote> note_of_version(const std::filesystem::path& source) {
 }
 
 /// Returns a free name such as "plan (restored 2).txt".
-std::string name_for_copy(const OpenPath& folder, const std::filesystem::path& name) {
+std::string name_for_copy(const OpenPath& folder, const std::string& name) {
   for (int number = 1;; ++number) {
-    auto out = fmt::format("{} (restored{}){}", name.stem().string(), number == 1 ? "" : fmt::format(" {}", number),
-                           name.extension().string());
+    auto out = fs::name_with_label(name, number == 1 ? " (restored)" : fmt::format(" (restored {})", number));
     if (!folder.status(out)) return out;
   }
+}
+
+struct CopyPlace {
+  OpenPath folder;
+  std::string name;
+};
+
+/// Returns a free name beside `file`. If its folder is gone, makes a private one in the nearest folder above, since
+/// that may be open to more users.
+Result<CopyPlace> place_for_copy(const std::filesystem::path& file) {
+  auto gone = file;
+  for (std::error_code ignored; !is_directory(gone.parent_path(), ignored);) gone = gone.parent_path();
+  auto folder = OpenPath::folder(gone.parent_path());
+  if (!folder) return pass(std::move(folder));
+  auto name = name_for_copy(*folder, gone.filename());
+  auto hidden = gone == file ? ignore_copy_too(*folder, gone.filename(), name, /*is_folder=*/false)
+                             : ignore_copy(*folder, gone.filename(), name);
+  if (!hidden) return pass(std::move(hidden));
+  if (gone == file) return CopyPlace{std::move(*folder), std::move(name)};
+  if (::mkdirat(folder->fd(), name.c_str(), S_IRWXU) != 0) return failure_at("make", folder->path_of(name));
+  return sync_folder(*folder).and_then([&] { return folder->open_folder(name); }).map([&file](OpenPath made) {
+    return CopyPlace{std::move(made), file.filename()};
+  });
 }
 
 }  // namespace
@@ -90,21 +113,23 @@ Result<Json> restore_as_copy(const ShownTree& tree, const WebRequest& request) {
   const auto source = tree.source(request);
   if (auto note = source.and_then(note_of_version); !note) return pass(std::move(note));
   if (path->live() == tree.top) return fail(Errc::kInvalid, "only a file can be restored as a copy");
-  auto from = OpenPath::folder(source->parent_path()), to = OpenPath::folder(path->live().parent_path());
-  if (!from || !to) return pass(std::move(from ? to : from));
+  auto from = OpenPath::folder(source->parent_path());
+  if (!from) return pass(std::move(from));
   auto st = from->status(source->filename());
   if (!st) return pass(std::move(st));
   static std::mutex one_copy;
   const std::lock_guard lock(one_copy);
-  remove_leftovers(*to);
-  const auto name = name_for_copy(*to, path->below.filename());
-  if (auto hidden = ignore_copy_too(*to, path->below.filename(), name, /*is_folder=*/false); !hidden)
-    return pass(std::move(hidden));
+  auto place = place_for_copy(path->live());
+  if (!place) return pass(std::move(place));
+  const auto& to = place->folder;
+  remove_leftovers(to);
   Keeping keeping(Keep::kWhatUserMay);
-  auto done = finish_copy(copy_unfinished(*from, source->filename(), *st, *to, keeping), *to, name);
+  auto done = finish_copy(copy_unfinished(*from, source->filename(), *st, to, keeping), to, place->name);
   if (!done) return pass(std::move(done));
-  if (::fsync(to->fd()) != 0) return failure_at("sync", to->path());
-  return Json{{"message", "Restored as " + printable(name)}};
+  if (::fsync(to.fd()) != 0) return failure_at("sync", to.path());
+  if (to.path() == path->live().parent_path()) return Json{{"message", "Restored as " + printable(place->name)}};
+  return Json{
+      {"message", fmt::format("Its folder is gone, so it is in {}, which only you can open", printable(to.path()))}};
 }
 
 }  // namespace kinfs::daemon

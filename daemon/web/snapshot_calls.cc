@@ -9,6 +9,8 @@ Result<Json> list_shown_snapshots(const ShownTree& tree, const WebRequest& reque
   if (!path) return pass(std::move(path));
   settle::HistoryCall call;
   call.set_lists_snapshots(true);
+  call.set_only_with_path(true);
+  call.set_path(path->below);
   auto answer = ask_past(path->mount / fs::kPastFolder, call);
   if (!answer) return pass(std::move(answer));
   const ShownTree shown{path->live()};
@@ -17,9 +19,11 @@ Result<Json> list_shown_snapshots(const ShownTree& tree, const WebRequest& reque
     const auto one = fs::unpack<fs::Snapshot>(*bytes);
     if (!one || one->way.empty()) continue;
     const ShownTree taken{path_along(path->mount, one->way)};
-    if (!shown.contains(taken.top) && !taken.contains(shown.top)) continue;
+    const bool is_inside = std::ssize(one->way) > std::distance(path->below.begin(), path->below.end()) + 1;
+    if (is_inside && !shown.contains(taken.top)) continue;
     auto& entry = list.emplace_back(Json{{"name", percent_encoded(one->name)},
-                                         {"path", tree.for_page(shown.contains(taken.top) ? taken.top : shown.top)},
+                                         {"path", tree.for_page(is_inside ? taken.top : shown.top)},
+                                         {"covers", tree.for_page(taken.top)},
                                          {"time", page_time(one->time_ns)},
                                          {"host", one->host},
                                          {"complete", one->is_whole}});

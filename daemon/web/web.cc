@@ -94,13 +94,17 @@ WebReply route(const ShownTree& first, PageOverview& overview, const WebRequest&
   const auto& tree = *named;
   std::optional<ChangeUnderWay> change;
   if (request.is_post) change.emplace();
+  const auto reply_with = [&tree](Result<Json> result) {
+    return json_reply(std::move(result).map_error(
+        [&tree](Error error) { return with_stopped_daemon(std::move(error), socket_of(tree)); }));
+  };
   for (const auto& call : kPageCalls) {
-    if (request.path == call.path && request.is_post == call.changes) return json_reply(call.answer(tree, request));
+    if (request.path == call.path && request.is_post == call.changes) return reply_with(call.answer(tree, request));
   }
-  if (request.path == "api/overview") return json_reply(overview.now());
+  if (request.path == "api/overview") return reply_with(overview.now());
   if (request.path == "api/file") {
     auto reply = download_file(tree, request);
-    return reply ? std::move(*reply) : json_reply(pass(std::move(reply)));
+    return reply ? std::move(*reply) : reply_with(pass(std::move(reply)));
   }
   const auto content = page_file(request.path.empty() ? "index.html" : request.path);
   if (content.empty()) return json_reply(fail(Errc::kNotFound, "there is no such page"));

@@ -638,13 +638,15 @@ bool is_same_thing(const Shown& now, const Shown& before) {
          now.entry.directory_id == before.entry.directory_id;
 }
 
-std::string sibling_name(std::string_view plain_name, std::string_view host, std::string_view tag) {
-  const auto at = extension_at(plain_name);
-  const auto extension = plain_name.substr(at);
-  std::string label = ".+";
-  label.append(host).append("-").append(tag);
-  std::string out(cut_utf8(plain_name.substr(0, at), kMaxNameBytes - label.size() - extension.size()));
+std::string name_with_label(std::string_view name, std::string_view label) {
+  const auto at = extension_at(name);
+  const auto extension = name.substr(at);
+  std::string out(cut_utf8(name.substr(0, at), kMaxNameBytes - label.size() - extension.size()));
   return out.append(label).append(extension);
+}
+
+std::string sibling_name(std::string_view plain_name, std::string_view host, std::string_view tag) {
+  return name_with_label(plain_name, std::string(".+").append(host).append("-").append(tag));
 }
 
 std::string linked_name(const Shown& shown, std::string_view name) {

@@ -84,8 +84,10 @@ View view_with_own_files(const Row& row, std::string_view plain_name, const Read
 /// Returns a view for each layer of own files, without `unseen`.
 std::vector<View> views_of_own_files(const Row& row, std::string_view plain_name);
 
-/// Returns the name of a sibling: `report.txt`, `host1`, `ab3d` -> `report.+host1-ab3d.txt`. The last extension is
-/// kept (`.tar.*` as one; a leading dot begins no extension). The stem is cut so that the name fits kMaxNameBytes.
+/// Puts `label` before the last extension (`.tar.*` as one; a leading dot begins no extension). The stem is cut so that
+/// the name fits kMaxNameBytes.
+std::string name_with_label(std::string_view name, std::string_view label);
+/// Returns the name of a sibling in that way: `report.txt`, `host1`, `ab3d` -> `report.+host1-ab3d.txt`.
 std::string sibling_name(std::string_view plain_name, std::string_view host, std::string_view tag);
 /// Returns the name that `shown`, of the row of a linked file, has beside `name`, which points to that row.
 std::string linked_name(const Shown& shown, std::string_view name);

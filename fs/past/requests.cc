@@ -20,28 +20,77 @@ Task<Result<bool>> may_walk(PastTree& tree, const std::vector<DirectoryName>& wa
   co_return !way.empty() && way.front().place.first == tree.views().top_directory();
 }
 
-Task<Result<Snapshot>> create_snapshot(PastTree& tree, const settle::HistoryCall& call, const Viewer& viewer) {
-  Snapshot out{.name = call.create_snapshot(), .uid = viewer.uid()};
-  if (auto good = check_snapshot_name(out.name); !good) co_return pass(std::move(good));
-  const auto top = tree.views().top_directory();
-  auto same = co_await tree.reader().snapshots().find(top, out.name);
-  if (same) co_return fail(Errc::kExists, "a snapshot has that name; choose another one, or remove it first");
-  if (same.error().code != Errc::kNotFound) co_return same;
-  const auto refusal = fail(Errc::kAccess, "that is no shared folder, or you may not read and change it");
-  out.way.push_back({{top, ""}});
-  for (const auto& name : names_in_path(call.path())) {
-    const RowId at{out.way.back().place.first, name};
+using Way = std::vector<DirectoryName>;
+
+/// Returns the way to the shared folder at `path`; empty if there is none, or the user lacks the rights `wanted` there.
+Task<Result<Way>> way_to(PastTree& tree, const std::string& path, const Viewer& viewer, unsigned wanted) {
+  Way out(1, {{tree.views().top_directory(), ""}});
+  for (const auto& name : names_in_path(path)) {
+    const RowId at{out.back().place.first, name};
     auto row = co_await tree.rows().row(at, Freshness::kNow);
     if (!row) co_return pass(std::move(row));
     const auto* shown = (*row)->view.plain();
     if (shown == nullptr || shown->entry.type != FileType::kDirectory || is_local(shown->entry.directory_id))
-      co_return refusal;
-    out.way.push_back({{shown->entry.directory_id, name}});
+      co_return Way();
+    out.push_back({{shown->entry.directory_id, name}});
   }
-  auto may = co_await may_walk(tree, out.way, viewer, R_OK | W_OK);
-  if (!may) co_return pass(std::move(may));
-  if (!*may) co_return refusal;
+  const auto may = co_await may_walk(tree, out, viewer, wanted);
+  co_return may.map([&out](bool is_allowed) { return is_allowed ? std::move(out) : Way(); });
+}
+
+Task<Result<Snapshot>> create_snapshot(PastTree& tree, const settle::HistoryCall& call, const Viewer& viewer) {
+  Snapshot out{.name = call.create_snapshot(), .uid = viewer.uid()};
+  if (auto good = check_snapshot_name(out.name); !good) co_return pass(std::move(good));
+  auto same = co_await tree.reader().snapshots().find(tree.views().top_directory(), out.name);
+  if (same) co_return fail(Errc::kExists, "a snapshot has that name; choose another one, or remove it first");
+  if (same.error().code != Errc::kNotFound) co_return same;
+  auto way = co_await way_to(tree, call.path(), viewer, R_OK | W_OK);
+  if (!way) co_return pass(std::move(way));
+  if (way->empty()) co_return fail(Errc::kAccess, "that is no shared folder, or you may not read and change it");
+  out.way = std::move(*way);
   co_return co_await tree.reader().snapshots().create(std::move(out), viewer);
+}
+
+/// Gives each folder on `way` that was renamed within its parent the new name, if the user may list that parent. A
+/// restore takes that name too. It does not follow a folder into another parent.
+Task<Result<Unit>> follow_renames(PastTree& tree, Way* way, const Viewer& viewer) {
+  for (Way above(1, way->front()); above.size() < way->size(); above.push_back((*way)[above.size()])) {
+    auto& [id, name] = (*way)[above.size()].place;
+    auto known = co_await tree.rows().place(id);
+    if (!known) co_return pass(std::move(known));
+    const auto* move = known->place.now();
+    if (move == nullptr || known->place.life.removed || move->parent != above.back().place.first) continue;
+    auto may = co_await may_walk(tree, above, viewer, R_OK);
+    if (!may) co_return pass(std::move(may));
+    if (*may) name = move->name;
+  }
+  co_return Unit{};
+}
+
+/// Returns the directory that `step` was in a folder of a snapshot: that of its name, or else itself.
+std::optional<DirectoryId> directory_then(const PastFolder& folder, const NamePlace& step) {
+  std::optional<DirectoryId> out;
+  for (const auto& [name, versions] : folder.rows()) {
+    for (const auto& one : name.empty() ? std::vector<PastName>() : folder.names_at(name, kNeverNs)) {
+      const auto& entry = one.shown.entry;
+      if (entry.type != FileType::kDirectory) continue;
+      if (one.shown.name == step.second) return entry.directory_id;
+      if (entry.directory_id == step.first) out = step.first;
+    }
+  }
+  return out;
+}
+
+/// Whether a snapshot has the present folder at the end of `way`, or a part of it. One that cannot be read counts.
+Task<bool> has_folder(PastTree& tree, const Snapshot& snapshot, const Way& way) {
+  if (way.empty()) co_return false;
+  std::optional then = way.front().place.first;
+  for (std::size_t depth = 1; then && depth < way.size(); ++depth) {
+    auto folder = co_await tree.reader().snapshots().folder(snapshot.key, *then);
+    if (!folder) co_return true;
+    then = directory_then(**folder, way[depth].place);
+  }
+  co_return then.has_value();
 }
 
 Task<bool> do_all_hosts_answer(PastReader& reader) {
@@ -68,9 +117,18 @@ Task<Result<Unit>> answer_snapshots(PastTree& tree, const settle::HistoryCall& c
   if (!call.lists_snapshots()) co_return Unit{};
   auto all = co_await snapshots.list(tree.views().top_directory());
   if (!all) co_return pass(std::move(all));
+  Result<Way> only;
+  if (call.only_with_path()) only = co_await way_to(tree, call.path(), viewer, R_OK);
+  if (!only) co_return pass(std::move(only));
   for (auto& one : *all) {
+    bool is_wanted = !call.only_with_path();
+    if (!is_wanted) is_wanted = co_await has_folder(tree, one, *only);
+    if (!is_wanted) continue;
     auto may = co_await may_walk(tree, one.way, viewer, R_OK);
     if (!may) co_return pass(std::move(may));
+    Result<Unit> followed;
+    if (*may) followed = co_await follow_renames(tree, &one.way, viewer);
+    if (!followed) co_return followed;
     if (call.checks_snapshots() && one.is_whole && *may) {
       const auto is_here = co_await snapshots.has_arrived(one, Snapshots::Parts::kRoots);
       if (!is_here.value_or(false)) out->add_partial_snapshots(one.name);

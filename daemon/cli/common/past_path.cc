@@ -26,10 +26,15 @@ Result<PastPath> past_path(const std::string& path) {
   if (!mount) return fail(Errc::kRefused, printable(path) + " is not in a mount of kinfs");
   PastPath out{mount->directory, {}};
   if (::access(out.in("at").c_str(), F_OK) != 0) {
-    return fail(errno == ENOENT ? Errc::kUnsupported : Errc::kUnavailable,
-                fmt::format("{} shows no history ({}); mount the whole volume again, and rename any file called .kinfs "
-                            "in its top folder",
-                            printable(mount->directory), std::strerror(errno)));
+    const int reason = errno;
+    const auto shown = printable(mount->directory);
+    if (reason == ENOENT) {
+      return fail(Errc::kUnsupported, shown +
+                                          " shows no history; mount the whole volume again, and rename any file "
+                                          "called .kinfs in its top folder");
+    }
+    const auto words = fmt::format("the history of {} cannot be read: {}", shown, std::strerror(reason));
+    return tl::unexpected(with_stopped_daemon({Errc::kUnavailable, words}, socket_of_mount(mount->directory, "")));
   }
   if (whole != out.mount) out.below = whole.lexically_relative(out.mount);
   if (!out.below.empty() && *out.below.begin() == fs::kPastFolder)

@@ -23,6 +23,8 @@
 namespace kinfs::daemon {
 namespace {
 
+constexpr std::string_view kNobodyListens = "no kinfsd listens";  // begins an error of SocketClient::connect()
+
 Result<std::string> admin_through(const std::string& mount, const std::string& command,
                                   const std::vector<std::string>& arguments) {
   settle::Request request;
@@ -69,6 +71,16 @@ std::string why_it_is_down(const std::string& socket) {
 std::string socket_path_of(const std::string& option) {
   const auto named = option.empty() ? variable_or("KINFS_SOCKET") : option;
   return named.empty() ? usual_socket() : named;
+}
+
+Error with_stopped_daemon(Error error, const std::string& socket) {
+  constexpr std::uint32_t kPatienceMs = 1000;
+  if (error.code == Errc::kInvalid || error.code == Errc::kNotFound) return error;
+  std::mutex strand;
+  const auto client = cluster::SocketClient::connect({.socket_path = socket, .timeout_ms = kPatienceMs}, strand);
+  if (client || !client.error().text.starts_with(kNobodyListens)) return error;
+  return {Errc::kUnavailable,
+          fmt::format("kinfsd is not running on this host; {}{}", how_to_start(socket), why_it_is_down(socket))};
 }
 
 std::optional<std::string> usual_mount(const std::string& socket_option) {
@@ -126,7 +138,7 @@ Result<Session> Session::open(const std::string& socket_path, std::uint32_t time
     return fail(Errc::kUnavailable,
                 fmt::format("no kinfsd answers at {}{}; {}, or name another socket with --socket or "
                             "KINFS_SOCKET{}",
-                            socket_path, why.starts_with("no kinfsd listens") ? "" : " (" + why + ")",
+                            socket_path, why.starts_with(kNobodyListens) ? "" : " (" + why + ")",
                             how_to_start(socket_path), why_it_is_down(socket_path)));
   }
   session.client_ = std::move(*client);

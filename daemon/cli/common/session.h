@@ -33,6 +33,8 @@ std::string socket_path_of(const std::string& option);
 /// Returns the mount that a command without a path means: the one above the working directory, unless a socket is
 /// named; else one that uses the socket.
 std::optional<std::string> usual_mount(const std::string& socket_option);
+/// Takes the error of a call to a mount. If the daemon at `socket` is not running, says that instead, with the way out.
+Error with_stopped_daemon(Error error, const std::string& socket);
 /// Opens `directory`, and calls fs::call_mount().
 Result<settle::Answer> call_mount_at(const std::string& directory, const settle::Request& request);
 

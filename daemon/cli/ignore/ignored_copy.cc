@@ -58,20 +58,16 @@ int append_to_exclude(const std::filesystem::path& file, const std::string& line
   return is_done ? 0 : errno;
 }
 
-}  // namespace
-
-Result<void> ignore_copy_too(const OpenPath& folder, const std::string& name, const std::string& copy, bool is_folder) {
-  std::error_code failed;
-  const auto here = std::filesystem::canonical(folder.path(), failed);
-  auto top = here;
-  for (; !path_exists(top / ".git/HEAD") && !is_regular_file(top / ".git", failed); top = top.parent_path()) {
-    if (top == top.parent_path()) return {};
+/// Returns the top of the working tree that has the folder `here`.
+std::optional<std::filesystem::path> working_tree_of(std::filesystem::path here) {
+  for (std::error_code failed; !path_exists(here / ".git/HEAD") && !is_regular_file(here / ".git", failed);
+       here = here.parent_path()) {
+    if (here == here.parent_path()) return std::nullopt;
   }
-  const auto below = (here / name).lexically_relative(top);
-  if (!is_ignored_by_git(top, below, is_folder) || is_ignored_by_git(top, below.parent_path() / copy, is_folder))
-    return {};
-  // People force single files in. Their copies are no secret.
-  if (tracked_by_git(top).value_or(std::set<std::string>()).contains(below)) return {};
+  return here;
+}
+
+Result<void> exclude_copy(const std::filesystem::path& top, const std::string& name, const std::string& copy) {
   const auto file = exclude_file_of_git(top);
   struct stat git {};
   if (::lstat((top / ".git").c_str(), &git) != 0) return failure_at("read", top / ".git");
@@ -87,6 +83,27 @@ Result<void> ignore_copy_too(const OpenPath& folder, const std::string& name, co
       fmt::format("git ignores {}, but would add its copy, and {} cannot be written ({}); add the line \"{}\" "
                   "to .gitignore first",
                   printable(name), printable(file), std::strerror(error), printable(exclude_pattern_for(copy))));
+}
+
+}  // namespace
+
+Result<void> ignore_copy_too(const OpenPath& folder, const std::string& name, const std::string& copy, bool is_folder) {
+  std::error_code failed;
+  const auto here = std::filesystem::canonical(folder.path(), failed);
+  const auto top = working_tree_of(here);
+  if (!top) return {};
+  const auto below = (here / name).lexically_relative(*top);
+  if (!is_ignored_by_git(*top, below, is_folder) || is_ignored_by_git(*top, below.parent_path() / copy, is_folder))
+    return {};
+  // People force single files in. Their copies are no secret.
+  if (tracked_by_git(*top).value_or(std::set<std::string>()).contains(below)) return {};
+  return exclude_copy(*top, name, copy);
+}
+
+Result<void> ignore_copy(const OpenPath& folder, const std::string& name, const std::string& copy) {
+  std::error_code failed;
+  const auto top = working_tree_of(std::filesystem::canonical(folder.path(), failed));
+  return top ? exclude_copy(*top, name, copy) : Result<void>();
 }
 
 }  // namespace kinfs::daemon

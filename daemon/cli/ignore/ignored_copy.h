@@ -11,5 +11,7 @@ namespace kinfs::daemon {
 /// Call it before `copy` gets its name in `folder`, beside `name`. Does nothing unless git ignores `name` and would add
 /// `copy`. Root writes with the rights of the repository's owner. Fails with kRefused if the line cannot be written.
 Result<void> ignore_copy_too(const OpenPath& folder, const std::string& name, const std::string& copy, bool is_folder);
+/// Does the same whatever git says of `name`, as for a folder that has gone with its own ignore file.
+Result<void> ignore_copy(const OpenPath& folder, const std::string& name, const std::string& copy);
 
 }  // namespace kinfs::daemon

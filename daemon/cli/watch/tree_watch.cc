@@ -1,14 +1,17 @@
 #include "daemon/cli/watch/tree_watch.h"
 
+#include <fcntl.h>
 #include <fmt/format.h>
 #include <sys/ioctl.h>
 #include <sys/stat.h>
 
+#include <algorithm>
 #include <cerrno>
 #include <cstring>
 #include <filesystem>
 #include <utility>
 
+#include "daemon/cli/common/mounts.h"
 #include "daemon/cli/common/session.h"
 #include "daemon/cli/tree/open_path.h"
 
@@ -144,6 +147,17 @@ Result<void> TreeWatch::take(std::vector<TreeEvent>* out) {
   last_.clear();
   for (auto& event : std::exchange(events_, {})) out->push_back(std::move(event));
   return good;
+}
+
+MountWatch::MountWatch(const std::string& path)
+    : table_(::open("/proc/self/mountinfo", O_RDONLY | O_CLOEXEC)), mount_(mount_above(path)) {}
+
+Result<void> MountWatch::check() const {
+  const auto is_it = [&](const fs::Mounted& one) {
+    return one.device == mount_->device && one.directory == mount_->directory;
+  };
+  if (!mount_ || std::ranges::any_of(fs::mount_table(), is_it)) return {};
+  return fail(Errc::kUnavailable, printable(mount_->directory) + " was unmounted");
 }
 
 }  // namespace kinfs::daemon

@@ -7,9 +7,11 @@
 
 #include <cstdint>
 #include <map>
+#include <optional>
 #include <string>
 #include <vector>
 
+#include "fs/mount/mount_table.h"
 #include "storage/base/descriptor.h"
 #include "storage/base/result.h"
 
@@ -49,6 +51,21 @@ class TreeWatch {
   std::vector<TreeEvent> events_;
   std::map<std::string, TreeEvent::Kind> last_;   // by path
   std::map<std::uint32_t, std::size_t> leaving_;  // by cookie: the event of a name that has moved away
+};
+
+/// Tells when a mount has left its place. inotify says nothing while the file system is still mounted elsewhere, as in
+/// the mount namespace of a service, or while a process has its working directory there.
+class MountWatch {
+ public:
+  explicit MountWatch(const std::string& path);
+  /// Returns a descriptor that has POLLPRI after each change of the mounts.
+  int fd() const { return table_.get(); }
+  /// Fails with kUnavailable if the mount that was above the path is gone.
+  Result<void> check() const;
+
+ private:
+  Descriptor table_;
+  std::optional<fs::Mounted> mount_;
 };
 
 }  // namespace kinfs::daemon

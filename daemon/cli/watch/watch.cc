@@ -150,26 +150,6 @@ bool report_event(const TreeEvent& event, const WatchOptions& options) {
   return true;
 }
 
-/// Tells when a mount has left its place. inotify says nothing while the file system is still mounted elsewhere, as in
-/// the mount namespace of a service.
-class MountWatch {
- public:
-  explicit MountWatch(const std::string& path) : mount_(mount_above(path)) {}
-  /// Returns a descriptor that has POLLPRI after each change of the mounts.
-  int fd() const { return table_.get(); }
-  Result<void> check() const {
-    const auto is_it = [&](const fs::Mounted& one) {
-      return one.device == mount_->device && one.directory == mount_->directory;
-    };
-    if (!mount_ || std::ranges::any_of(fs::mount_table(), is_it)) return {};
-    return fail(Errc::kUnavailable, printable(mount_->directory) + " was unmounted");
-  }
-
- private:
-  Descriptor table_{::open("/proc/self/mountinfo", O_RDONLY | O_CLOEXEC)};
-  std::optional<fs::Mounted> mount_;
-};
-
 /// `file`: the only one to tell of; empty: all.
 int follow_tree(TreeWatch& tree, const MountWatch& mount, NewMassChanges& masses, const std::string& file,
                 const WatchOptions& options) {

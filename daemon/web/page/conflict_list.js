@@ -9,6 +9,7 @@ const STAMPS_OF_A_CALL = 800;  // the server takes 32 KiB of headers
 const DISCARDS = 'The other versions go to the history, unless that is turned off.';
 
 const hostsCue = ({status}) => status.hosts.map(host => `${host.state}${host.keeps_for_this > 0}`).join();
+const folded = text => text.normalize('NFKC').toLowerCase();
 const rowsOnPage = () => [...document.querySelectorAll('#conflict-list li')];
 
 function queriesFor(conflicts, choice) {
@@ -86,9 +87,9 @@ export class ConflictList {
   }
 
   drawList() {
-    const words = this.find.toLowerCase().split(' ');
+    const words = folded(this.find).split(' ');
     const fitting = this.found.list.filter(one =>
-      words.every(word => `${pathText(one.path)} ${one.hosts}`.toLowerCase().includes(word)));
+      words.every(word => folded(`${pathText(one.path)} ${one.hosts}`).includes(word)));
     const chosen = fitting.filter(one => this.selected.has(one.stamp));
     const label = 'Filter by path or host';
     return [

@@ -32,6 +32,9 @@ export const hostButtons = ({has_socket: hasSocket, status: {line, node}}) => [
 export const noticeBanner = notice => h('p.banner.warn', withCode(notice), notice.includes('--dismiss-alarms') &&
   [' ', h('button', {onclick: () => act('dismiss', {}, 'Dismissed')}, 'Dismiss')]);
 
+export const nameFilter = ({page, find}) => h('input.grow', {type: 'search', placeholder: 'Filter names',
+  'aria-label': 'Filter names', value: find, oninput: event => page.turn({find: event.target.value, from: 0})});
+
 export function pinButton({pins, status}, path) {
   if (!status.node.roaming) return null;
   return pins.includes(path) ? h('button', {onclick: () => act('pin', {path, undo: 'yes'}, 'Unpinned')}, 'Unpin') :

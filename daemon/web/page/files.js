@@ -1,5 +1,5 @@
 // The view of files: where each one is, what was removed lately, and the snapshots.
-import {choiceButtons, choiceOf} from './controls.js';
+import {choiceButtons, choiceOf, nameFilter} from './controls.js';
 import {card, empty, h, icon, withCode} from './dom.js';
 import {offerRestore} from './history.js';
 import {ask} from './server.js';
@@ -29,25 +29,28 @@ function marksOf({path, copies, is_local: isLocal}, isInLocal, overview) {
 }
 
 function fileRow(entry, isInLocal, overview) {
-  const {path, is_folder: isFolder} = entry;
+  const {path, is_folder: isFolder, conflict} = entry;
   const isLocal = isInLocal || entry.is_local;
   return h('li', {'data-key': path}, icon(isFolder ? 'folder' : 'file'),
     h('div.grow', h('a', {href: `#${isFolder ? 'files' : 'history'}/${path}`}, nameText(path)),
       h('p.muted', !isFolder && entry.size >= 0 && `${size(entry.size)} · `, entry.time > 0 && ago(entry.time))),
     h('div.actions',
+      conflict && h('a.pill.warn', {href: `#conflicts/${conflict.path}`}, conflict.is_sibling ? 'sibling' : 'conflict'),
       marksOf(entry, isInLocal, overview).map(([tone, word, title]) => h(`span.pill.${tone}`, {title}, word))),
     !isLocal && h('div.actions', choiceButtons(overview, path),
       h('a.button', {href: `#history/${path}`, 'aria-label': `Earlier versions of ${nameText(path)}`}, 'Versions')));
 }
 
-function removedCard(removed) {
+function removedCard(removed, folder) {
   const row = ({path, is_folder: isFolder, time}) => h('li', icon(isFolder ? 'folder' : 'file'),
     h('div.grow', h('a', {href: `#history/${path}`}, pathLabel(path)), h('p.muted', ago(time))),
     h('button', {onclick: () => offerRestore({path}, time), 'aria-label': `Restore ${nameText(path)}`}, 'Restore…'));
   return card('Removed lately', 'here and below', !removed ? h('p.muted', 'Loading…') :
     removed.error ? h('p.muted', withCode(removed.error)) :
       removed.entries.length === 0 ? h('p.muted', 'The history of this host knows of no removal.') :
-        h('ul.rows', {id: 'removed'}, removed.entries.map(row)));
+        h('ul.rows', {id: 'removed'}, removed.entries.map(row), removed.has_more && h('li',
+          h('p.muted', 'More names were removed. ', h('a', {href: `#history/${folder}`}, 'History'),
+            ' lists all of them, folder by folder.'))));
 }
 
 export class FilesView {
@@ -56,13 +59,14 @@ export class FilesView {
   }
 
   /** A large folder takes seconds to list, so only a change in it counts. Copies arrive without a change. */
-  cue({changes, status}) {
+  cue({changes, status, conflicts = {}}) {
     const isHere = path => path !== undefined && (path === '' || parentOf(path) === this.path);
     const last = changes.list.find(change => isHere(change.path) || isHere(change.from) || change.event === 'removed');
     if (last) this.changed = last.time + last.path;
     const {pinned_not_here: pinned, evicted_still_here: evicted, files_not_here: absent} = status.own_copy;
     const minute = new Date().getMinutes();
-    return [this.changed, this.find, this.from, status.attention, pinned, evicted, absent, minute].join();
+    return [this.changed, this.find, this.from, status.attention, pinned, evicted, absent, minute, conflicts.stamp]
+      .join();
   }
 
   async load() {
@@ -89,14 +93,9 @@ export class FilesView {
     this.isLoadingSide = false;
   }
 
-  go(change) {
-    Object.assign(this, change);
-    this.page.load();
-  }
-
   drawPager() {
     const {from, count: total} = this.found;
-    const turn = (label, to, disabled) => h('button', {onclick: () => this.go({from: to}), disabled}, label);
+    const turn = (label, to, disabled) => h('button', {onclick: () => this.page.turn({from: to}), disabled}, label);
     return total > PAGE_ROWS && h('div.actions', {id: 'pager'},
       h('span.muted', [from + 1, Math.min(from + PAGE_ROWS, total)].map(n => n.toLocaleString('en')).join(' to ')),
       turn('Previous', from - PAGE_ROWS, from === 0), turn('Next', from + PAGE_ROWS, from + PAGE_ROWS >= total));
@@ -115,7 +114,6 @@ export class FilesView {
     if (!found) return null;
     const volumes = overview.volumes.filter(volume => volume.top);
     const trail = path ? path.split('/').map((name, i, all) => all.slice(0, i + 1).join('/')) : [];
-    const oninput = event => this.go({find: event.target.value, from: 0});
     return [
       h('div.title',
         h('h1', h('a', {href: '#files'}, 'Files'),
@@ -125,10 +123,9 @@ export class FilesView {
       h('div.actions', volumes.length > 1 && volumes.map(volume => h('a.button',
         {href: `#files/${volume.path}`, 'aria-current': volume.path === topOf(path)}, icon('folder'), volume.name))),
       h('div.board',
-        h('div', h('div.actions',
-          h('input.grow', {type: 'search', placeholder: 'Filter names', 'aria-label': 'Filter names', oninput}),
-          this.drawPager()), h('section.card.files', this.drawList(overview))),
-        !found.is_local && h('div', snapshotsCard(this.snapshots, path), removedCard(this.removed))),
+        h('div', h('div.actions', nameFilter(this), this.drawPager()),
+          h('section.card.files', this.drawList(overview))),
+        !found.is_local && h('div', snapshotsCard(this.snapshots, path), removedCard(this.removed, path))),
     ];
   }
 }

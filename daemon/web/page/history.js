@@ -1,5 +1,5 @@
 // Browses folders and the versions of files, and restores them.
-import {pinButton} from './controls.js';
+import {nameFilter, pinButton} from './controls.js';
 import {empty, h, icon, notify, openDialog, show, withCode} from './dom.js';
 import {act, address, ask} from './server.js';
 import {ago, count, date, isPicture, nameText, pathLabel, size, topOf} from './words.js';
@@ -100,18 +100,14 @@ export class HistoryView {
 
   drawTools() {
     const {path, at} = this;
-    const oninput = event => {
-      this.find = event.target.value;
-      this.page.load();
-    };
     const onchange = event => {
       this.at = Math.max(0, Date.parse(event.target.value) || 0);
-      history.replaceState(null, '', linkTo(path, this.at));
+      history.replaceState(history.state, '', linkTo(path, this.at));
       this.page.load();
     };
     const goBack = hours => () => location.assign(linkTo(path, hours && Date.now() - hours * 3600000));
     return h('div.actions',
-      h('input.grow', {type: 'search', placeholder: 'Filter names', 'aria-label': 'Filter names', oninput}),
+      nameFilter(this),
       Object.entries({'Now': 0, 'An hour ago': 1, 'A day ago': 24}).map(([label, hours]) =>
         h('button', {onclick: goBack(hours)}, label)),
       h('label', 'As of ', h('input', {type: 'datetime-local', step: 1, value: at > 0 && inputValue(at), onchange})));

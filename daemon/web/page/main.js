@@ -30,6 +30,7 @@ class Page {
     else if (tab === 'conflicts') this.view = path ? new ConflictView(this, path) : this.conflictList;
     else if (tab === 'files') this.view = new FilesView(this, path);
     else this.view = new Overview(this);
+    Object.assign(this.view, history.state);
     this.loading = {cue: null, isRunning: false};
     document.getElementById('dialog').close();
     show('view');
@@ -44,6 +45,13 @@ class Page {
     await view.load();
     loading.isRunning = false;
     this.draw();
+    this.load();
+  }
+
+  /** Changes the filter or the page of the view. The browser keeps these for Back, and gives them to the next view. */
+  turn(change) {
+    Object.assign(this.view, change);
+    history.replaceState({...history.state, ...change}, '');
     this.load();
   }
 
@@ -102,6 +110,11 @@ window.addEventListener('acted', () => {
   page.reload();
   page.poll();
 });
+// The first click may put another button under the pointer, such as Pin after Evict. So does a key that is held down.
+document.addEventListener('click', event => {
+  if (event.detail > 1 && event.target.closest('button:not(#pager *)')) event.stopPropagation();
+}, true);
+document.addEventListener('keydown', event => event.repeat && event.key === 'Enter' && event.preventDefault());
 document.addEventListener('visibilitychange', () => page.poll());
 document.addEventListener('keydown', event => {
   if (event.ctrlKey || event.altKey || event.metaKey || event.target.closest('input, dialog')) return;

@@ -20,6 +20,10 @@ export async function ask(call, query, method = 'GET') {
   }
 }
 
+// The control that was used last, or that has opened the dialog. An inert view loses the focus.
+let lastControl = null;
+document.getElementById('view').addEventListener('focusin', event => lastControl = event.target);
+
 /** Makes a call that changes something, once for each query, and shows the outcome. Returns whether all succeeded. */
 export async function act(call, queries, success) {
   const view = document.getElementById('view');
@@ -29,7 +33,7 @@ export async function act(call, queries, success) {
   const answers = [];
   for (const query of [queries].flat()) answers.push(await ask(call, query, 'POST'));
   view.inert = false;
-  view.focus({preventScroll: true});
+  (view.contains(lastControl) ? lastControl : view).focus({preventScroll: true});
   const error = answers.map(answer => answer.error || '').join('\n').trim();
   const failure = Array.isArray(queries) ? 'Not all of that has worked' : 'That did not work';
   notify(error ? 'bad' : 'good', error ? failure : success, error || answers.map(answer => answer.message).join(''));

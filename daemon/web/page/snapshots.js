@@ -22,12 +22,12 @@ function offerRemoval(name, path) {
     h('button.primary', {onclick: () => act('snapshot', {path, name, undo: 'yes'}, 'Removed the snapshot')}, 'Remove'));
 }
 
-function snapshotRow({name, path, time, files, bytes, complete}, here) {
+function snapshotRow({name, path, covers, time, files, bytes, complete}, here) {
   const extent = !complete ? 'unfinished' : files !== undefined && `${count(files, 'file')}, ${size(bytes)}`;
   const button = (verb, onclick) => h('button', {onclick, 'aria-label': `${verb} ${pathText(name)}`}, `${verb}…`);
   return h('li',
     h('div.grow', h('strong', pathText(name)),
-      h('p.muted', [date(time), path !== here && folderText(path), extent].filter(Boolean).join(' · '))),
+      h('p.muted', [`Covers ${folderText(covers)}`, date(time), extent].filter(Boolean).join(' · '))),
     h('div.actions', complete && button('Restore', () => offerRestore({path, snapshot: name}, time)),
       button('Remove', () => offerRemoval(name, here))));
 }
