@@ -22,17 +22,21 @@ USER = "runuser -u user -- env -C /home/user XDG_RUNTIME_DIR=/run/user/1000 "
 # Makes a timer overdue, and takes its random delay away.
 OVERDUE = """mkdir {units}/{name}.timer.d; printf '[Timer]\\nRandomizedDelaySec=0\\n' >{units}/{name}.timer.d/now.conf
 touch -d '3 days ago' {stamps}/stamp-{name}.timer"""
+# Keeps a database and a log open, and adds a number to each until it is told to end.
+WRITER = ("""(n=0; until [ -e /run/enough ]; do n=$((n + 1)); echo $n >&3; echo "insert into t values($n) returning n;"
+sleep 1; done 3>>log | sqlite3 db; cd /; touch /run/ended)""")
 SYSTEM = {"units": "/etc/systemd/system", "stamps": "/var/lib/systemd/timers"}
 
 
 class Boots(unittest.TestCase):
     def setUp(self):
         hosts = self.enterContext(Hosts(1))
-        must("cpack", "-G", "DEB", "--config", os.path.join(BUILD, "CPackConfig.cmake"), "-B", hosts.directory,
-             timeout=300)
+        for name, revision in (("first", ""), ("later", "1")):
+            must("cpack", "-G", "DEB", "--config", os.path.join(BUILD, "CPackConfig.cmake"), "-B",
+                 f"{hosts.directory}/{name}", "-D", f"CPACK_DEBIAN_PACKAGE_RELEASE={revision}", timeout=300)
         self.other = hosts[1]
-        (package,) = glob.glob(hosts.directory + "/kinfs_*.deb")
-        self.machine = self.enterContext(InstalledMachine(hosts, ["restic", package]))
+        first, later = sorted(glob.glob(hosts.directory + "/*/kinfs_*.deb"))
+        self.machine = self.enterContext(InstalledMachine(hosts, ["restic", "sqlite3", first], [later]))
 
     def comes_to_print(self, command, expected):
         def output():
@@ -64,9 +68,24 @@ class Boots(unittest.TestCase):
         run(OVERDUE.format(name="kinfs-backup", units="/home/user/.config/systemd/user",
                            stamps="/home/user/.local/share/systemd/timers"))
 
+    def upgrade_under_running_programs(self):
+        run = self.machine.must
+        run(f"cd {SHARED}; sqlite3 db 'create table t(n)'; {WRITER} >/run/commits 2>/run/errors & true")
+        self.comes_to_print("grep -x 3 /run/commits", "3\n")
+        self.assertIn("Setting up kinfs", run("dpkg --install /root/kinfs_*.deb"))
+        self.comes_to_print(f"grep -cx {int(run('tail -n 1 /run/commits')) + 3} /run/commits", "1\n")
+        self.assertIn(f"the mount {SHARED} still runs", run("kinfs status --share default || true"))
+        self.assertIn("is in use by", run("! kinfs --share default upgrade"))
+        run("touch /run/enough")
+        self.comes_to_print("cat /run/errors; ls /run/ended", "/run/ended\n")
+        self.assertIn(f"mounted {SHARED} again", run("kinfs --share default upgrade"))
+        self.assertNotIn("still runs", run("kinfs status --share default || true"))
+        self.assertEqual(run(f"cd {SHARED}; sqlite3 db 'select n from t'; cat log"), 2 * run("cat /run/commits"))
+
     def test_from_the_installation_to_the_removal(self):
         run = self.machine.must
         self.set_four_hosts_up()
+        self.upgrade_under_running_programs()
         self.ask_for_daily_backups()
 
         # The files are still open when the machine goes down, and no other host is in reach.

@@ -139,13 +139,15 @@ class VirtualMachine:
 
 class InstalledMachine(VirtualMachine):
     """A Debian that apt has installed on a disk, and that systemd boots. `packages` are names, or files of packages.
-    /dev/vdb is a second disk, with an empty file system."""
+    `files` are copied to /root. /dev/vdb is a second disk, with an empty file system."""
 
-    def __init__(self, hosts, packages):
+    def __init__(self, hosts, packages, files=()):
         self.hosts, root = hosts, hosts.directory + "/machine"
         must("unshare", "--mount", "mmdebstrap", "--variant=apt", f"--include={INSTALLED},{','.join(packages)}",
              "--hook-dir=/usr/share/mmdebstrap/hooks/file-mirror-automount",
              platform.freedesktop_os_release()["VERSION_CODENAME"], root, timeout=900)
+        for file in files:
+            shutil.copy(file, root + "/root")
         write(root + "/etc/hostname", "guest\n")
         write(root + "/etc/systemd/system/console.service", CONSOLE)
         must("chroot", root, "sh", "-ec", "systemctl enable console.service; systemctl mask serial-getty@ttyS0.service")

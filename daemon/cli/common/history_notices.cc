@@ -80,7 +80,7 @@ Result<void> dismiss_alarms(const std::string& mount) {
 
 void add_history_notices(Status& status) {
   const auto& history = status.history;
-  std::vector<std::string> notices;
+  auto notices = items_of(status.notices);
   if (history.shortened) {
     notices.push_back(
         fmt::format("the history has too little room for its {} days or has lost a disk, and is complete only since "

@@ -187,6 +187,16 @@ std::string mount_words(MountState state, const std::string& directory, const st
   return printable(fmt::format(fmt::runtime(verdict_of(state).words), directory, command));
 }
 
+/// Only root and the user of the mount can tell, and only they can switch it.
+bool runs_replaced_program(const std::string& directory) {
+  const auto mount = kinfs::fs::mounted_at(directory);
+  const auto note = mount ? kinfs::fs::read_mount_note(*mount) : std::nullopt;
+  std::error_code hidden;
+  return note && std::filesystem::read_symlink(fmt::format("/proc/{}/exe", note->server), hidden)
+                     .native()
+                     .ends_with(" (deleted)");
+}
+
 }  // namespace
 
 std::string kinfs_command(const std::string& socket) {
@@ -200,6 +210,12 @@ void add_mount_status(Status& status, const std::string& socket) {
     const auto command = mount_command(socket, directory, of_user);
     all.push_back({directory, state});
     if (state == MountState::kMissing) all.back().command = command;
+    if (state == MountState::kUp && runs_replaced_program(directory)) {
+      status.notices.emplace(items_of(status.notices))
+          .push_back(fmt::format("the mount {} still runs a program that has been replaced; `{} upgrade` switches it, "
+                                 "and so does a reboot",
+                                 printable(directory), kinfs_command(socket)));
+    }
     if (const auto* trouble = verdict_of(state).trouble) {
       auto words = fmt::format("the mount {} {}", directory, trouble);
       if (state == MountState::kMissing && of_user.contains(directory) && !of_user.at(directory).is_fixed()) {

@@ -16,7 +16,8 @@ std::string kinfs_command(const std::string& socket);
 
 /// Adds "mounts" to a daemon's status: those that use the daemon at `socket`, and those that should, by /etc/fstab or
 /// user_mounts.h. A mount that has failed or is missing needs attention, as do files that were meant for a mount and
-/// are not in it. Takes some seconds for each mount that does not answer.
+/// are not in it. A mount whose program was replaced gets a notice. Takes some seconds for each mount that does not
+/// answer.
 void add_mount_status(Status& status, const std::string& socket);
 /// Prints a line for each of these mounts.
 void print_mounts(const Status& status, std::FILE* out = stdout);
