@@ -7,6 +7,9 @@ install(TARGETS kinfs RUNTIME DESTINATION ${CMAKE_INSTALL_BINDIR})
 # mount(8) looks for /sbin/mount.kinfs. With the prefix /usr, this is that file.
 install(TARGETS kinfsd mount.kinfs RUNTIME DESTINATION ${CMAKE_INSTALL_SBINDIR})
 install(PROGRAMS umount.fuse.kinfs DESTINATION ${CMAKE_INSTALL_SBINDIR})
+# The build has the hook at the same place beside its programs.
+configure_file(systemd/sleep-hook ${CMAKE_BINARY_DIR}/lib/systemd/system-sleep/kinfs COPYONLY)
+install(PROGRAMS systemd/sleep-hook RENAME kinfs DESTINATION lib/systemd/system-sleep)
 foreach(section 1 5 7 8)
   file(GLOB pages CONFIGURE_DEPENDS ${CMAKE_SOURCE_DIR}/man/*.${section})
   install(FILES ${pages} DESTINATION ${CMAKE_INSTALL_MANDIR}/man${section})

@@ -12,6 +12,7 @@
 #include "daemon/cli/backup/all_shares.h"
 #include "daemon/cli/common/instances.h"
 #include "daemon/cli/common/session.h"
+#include "daemon/cli/desktop/sleep_hook.h"
 #include "daemon/cli/help/definitions.h"
 #include "daemon/cli/host_commands.h"
 #include "daemon/cli/setup/pasted_code.h"
@@ -377,10 +378,22 @@ void add_backup(CLI::App& app, Words& w, Run& run) {
       ->check(is_word);
   b->add_flag("--new", w.backup.is_new, "make the repository anew, since the earlier one is gone for good");
   b->add_flag(kScheduledOption, w.backup.is_scheduled)->group("");
+  b->add_flag_callback(
+      "--thin", [&] { w.backup.thins = true; }, "let the daily backup check itself, and thin old ones");
+  b->add_flag_callback(
+       "--no-thin", [&] { w.backup.thins = false; }, "let it keep all, and check nothing")
+      ->excludes("--thin");
+  b->add_flag("--restore", w.backup.restores, "fill a new, empty cluster from the last good backup")
+      ->excludes("--daily", "--new", "--thin", "--no-thin");
+  b->add_option("--from", w.backup.snapshot, "the backup with this id, instead of the last one")
+      ->check(is_word)
+      ->needs("--restore");
+  b->add_flag("--keep-numbers", w.backup.keeps_numbers, "restore owners as numbers, although other logins have them")
+      ->needs("--restore");
   b->add_flag("--stop", w.backup.stops, "end the daily backup")
-      ->excludes("REPOSITORY", "--daily", "--password-file", "--new");
+      ->excludes("REPOSITORY", "--daily", "--password-file", "--new", "--thin", "--no-thin", "--restore");
   b->add_flag("--confirm", w.backup.confirms, "show that you have a copy of the password that kinfs has made")
-      ->excludes("REPOSITORY", "--daily", "--password-file", "--new", "--stop");
+      ->excludes("REPOSITORY", "--daily", "--password-file", "--new", "--stop", "--thin", "--no-thin", "--restore");
   b->add_option("--host", w.backup.host, "that of this other host")->check(is_word)->needs("--stop");
   b->callback(
       [&] { run = [&] { return w.covers_shares ? backup_all_shares(w.backup) : backup(w.backup, w.socket); }; });
@@ -530,6 +543,7 @@ int main_of(int argc, char** argv) {
   if (argc > 1 && std::string_view(argv[1]) == "--complete") {
     return print_completions(outline_of(app), {argv + 2, argv + argc});
   }
+  if (argc > 2 && argv[1] == kSleepHookOption) return sleep_hook(argv[2]);
   const auto typed = with_code_in_one_piece({argv + 1, argv + argc});
   try {
     app.parse(std::vector<std::string>(typed.rbegin(), typed.rend()));  // CLI11 takes them from the end

@@ -227,14 +227,12 @@ class OneHost(Backups):
         host.must("sh", "-ec", f"cd {SHARED}; kinfs local photos/cache; echo own > photos/cache/thumbnail; "
                                "mount -t tmpfs none /mnt")
         os.setxattr(self.on(host, "film"), "user.rating", b"5")
-        for _ in range(3):
-            self.backup(host, DONE, options=("/mnt/disk/kinfs",))
+        self.backup(host, DONE, options=("/mnt/disk/kinfs",))
         before = described(self.on(host, ""))
         host.must("sh", "-ec", f"cd {SHARED}; rm photos/cache/thumbnail film; echo worse > letters/one")
-        host.must("sh", "-ec", commands_of_page(0) + commands_of_page(1) + commands_of_page(2) +
+        host.must("sh", "-ec", commands_of_page(0) + commands_of_page(1) +
                   f"test -f {SHARED}/photos/cache/thumbnail -a ! -e {SHARED}/film")
-        self.assertLess(len(json.loads(self.restic(host, "snapshots", "--json", repository="/mnt/disk/kinfs"))), 3)
-        host.must("sh", "-ec", commands_of_page(0) + commands_of_page(2).replace("/photos", ""))
+        host.must("sh", "-ec", commands_of_page(0) + commands_of_page(1).replace("/photos", ""))
         self.assertEqual(described(self.on(host, "")), before)
         host.run("sh", "-c", commands_of_page(0) + commands_of_page(3))  # only for an empty folder
         self.assertEqual(described(self.on(host, "")), before)

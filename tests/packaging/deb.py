@@ -18,7 +18,8 @@ import unittest
 
 BUILD, VERSION = sys.argv[1:3]
 SOURCE = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
-PROGRAMS = ["usr/bin/kinfs", "usr/sbin/kinfsd", "usr/sbin/mount.kinfs", "usr/sbin/umount.fuse.kinfs"]
+PROGRAMS = ["usr/bin/kinfs", "usr/sbin/kinfsd", "usr/sbin/mount.kinfs", "usr/sbin/umount.fuse.kinfs",
+            "usr/lib/systemd/system-sleep/kinfs"]
 PAGES = [f"man{page[-1]}/{page}" for page in glob.glob("*.[1578]", root_dir=os.path.join(SOURCE, "man"))]
 GUIDES = ["README.md", "GUIDE.md", "TEAM.md", "ARCHITECTURE.md", "CONTRIBUTING.md", "SECURITY.md",
           *glob.glob("man/internals/*.md", root_dir=SOURCE), *glob.glob("daemon/web/*.png", root_dir=SOURCE)]

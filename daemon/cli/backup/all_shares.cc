@@ -79,9 +79,11 @@ int backup_all_shares(const BackupOptions& options) {
 
 int extend_daily_backup() {
   std::optional<BackupFiles::Daily> model;
+  std::optional<bool> thins;
   for (const auto& one : instances()) {
     const InstanceScope scope(one.name);
     if (model || !(model = own_daily())) continue;
+    if (!BackupFiles(absolute_path(usual_socket())).part_to_check()) thins = false;
     if (const auto own = folder_of_share(); model->repository.ends_with(own))
       model->repository.resize(model->repository.size() - own.size());
   }
@@ -89,7 +91,8 @@ int extend_daily_backup() {
   const auto repository = repository_of_share(model->repository);
   fmt::print("this machine makes a daily backup, which now covers this share too\n");
   (void)std::fflush(stdout);
-  if (backup({.repository = repository, .password_file = model->password_file, .is_daily = true}, "") == kExitDone)
+  if (backup({.repository = repository, .password_file = model->password_file, .is_daily = true, .thins = thins}, "") ==
+      kExitDone)
     return kExitDone;
   complain(fmt::format(
       "the share is set up, but see above for its backup; to try again, run: kinfs backup --share {} --daily {}",

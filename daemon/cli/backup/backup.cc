@@ -5,14 +5,13 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include <array>
-#include <iostream>
-
 #include "cluster/net/event_loop.h"
 #include "daemon/cli/backup/backup_files.h"
 #include "daemon/cli/backup/backup_log.h"
 #include "daemon/cli/backup/backup_sources.h"
+#include "daemon/cli/backup/contents.h"
 #include "daemon/cli/backup/inventory.h"
+#include "daemon/cli/backup/refill.h"
 #include "daemon/cli/backup/same_disk.h"
 #include "daemon/cli/common/conflict_search.h"
 #include "daemon/cli/common/host_status.h"
@@ -26,7 +25,7 @@
 namespace kinfs::daemon {
 namespace {
 
-constexpr std::size_t kMostFailureBytes = 500, kMostTypedBytes = 4096;
+constexpr std::size_t kMostFailureBytes = 500;
 /// A file that a program replaces all the time may fail once without being damaged, and each attempt may miss files
 /// that are moved meanwhile.
 constexpr int kBackupAttempts = 3;
@@ -65,7 +64,9 @@ class BackupRun {
   Result<void> create_repository(const Restic& restic, const Error& absent);
   Result<void> set_up_daily();
   void claim_daily(std::int64_t now_ms);
+  Result<void> choose_thinning(const Restic& restic);
   Result<Restic::Saved> save(const Restic& restic);
+  Result<void> finish(const Restic& restic, const std::string& snapshot, const Result<void>& checked) const;
   void print_success(const Restic::Saved& saved) const;
   Error same_disk_error() const;
   /// Returns whether the cluster has the outcome now, or needs none.
@@ -79,6 +80,7 @@ class BackupRun {
   const bool is_on_same_disk_ = repository_.starts_with('/') && share_a_disk(repository_, status_.disk.path);
   std::vector<BackupRecord> records_;
   BackupRecord record_;
+  std::string own_tag_;  // of the snapshots that this host may thin; empty: it thins none
   bool has_made_ = false, lacks_timer_ = false, uses_own_password_ = false;
 };
 
@@ -120,7 +122,8 @@ Result<Restic> BackupRun::open_repository() {
   const bool lacks_password = uses_own_password_ && !path_exists(file);
   auto restic = Restic::find(std::move(*environment), is_unattended);
   if (!restic) return restic;
-  if (auto made = lacks_password ? files_.make_password() : Result<void>(); !made) return pass(std::move(made));
+  if (auto made = lacks_password ? files_.make_password(variable_or("RESTIC_PASSWORD")) : Result<void>(); !made)
+    return pass(std::move(made));
   auto opened = restic->open();
   if (!opened && opened.error().code == Errc::kNotFound) opened = create_repository(*restic, opened.error());
   // This host has made neither the password nor the repository, so the user has brought both.
@@ -188,9 +191,43 @@ Result<void> BackupRun::set_up_daily() {
 /// The record may be that of an earlier host with this name.
 void BackupRun::claim_daily(std::int64_t now_ms) {
   if (record_.daily_since_ms == 0 || record_.has_lost_its_host(status_)) record_.daily_since_ms = now_ms;
-  for (const auto& host : status_.hosts) {
-    if (host.is_self) record_.daily_key = host.public_key;
+  record_.daily_key = own_key_in(status_);
+}
+
+/// Call it before set_up_daily(). The tag has the host's key, so a later server with its name thins only its own.
+Result<void> BackupRun::choose_thinning(const Restic& restic) {
+  constexpr std::size_t kTagDigits = 12;
+  const auto daily = files_.daily().value_or(std::nullopt);
+  const bool repeats = daily && daily->repository == repository_;
+  if (!repeats && !options_.is_daily) return {};
+  const auto part = files_.part_to_check();
+  if (!options_.thins.value_or(!repeats || part)) return files_.set_part_to_check(std::nullopt);
+  own_tag_ = kOwnTagPrefix + own_key_in(status_).substr(0, kTagDigits);
+  if (options_.is_daily || options_.thins) {
+    fmt::print(
+        "Each backup checks a part of the repository, and thins the earlier ones: one stays for each of the last 14 "
+        "days, 8 weeks and 12 months, and for each year. `{} backup --no-thin` ends both.\n",
+        kinfs_command(socket_));
   }
+  return (options_.thins ? restic.adopt(status_.node.name, own_tag_) : Result<void>()).and_then([&] {
+    return files_.set_part_to_check(part.value_or(1));
+  });
+}
+
+/// Thins before the new snapshot counts as good, so that it stays whatever the clock says. The next backup checks the
+/// same part again unless this one is sound.
+Result<void> BackupRun::finish(const Restic& restic, const std::string& snapshot, const Result<void>& checked) const {
+  if (own_tag_.empty()) return restic.mark_good(snapshot);
+  const auto thinned = checked.and_then([&] { return restic.thin(own_tag_); });
+  if (auto marked = restic.mark_good(snapshot); !marked) return marked;
+  auto done = thinned.and_then([&] { return restic.prune(own_tag_); }).and_then([&] {
+    return files_.set_part_to_check(files_.part_to_check().value_or(1) % Restic::kParts + 1);
+  });
+  if (done || done.error().code == Errc::kCancelled) return done;
+  const auto* words = checked ? "the files are saved, but old backups cannot be removed"
+                              : "the repository fails its check, so a restore may lack files. If its disk is damaged, "
+                                "begin a backup on another one";
+  return fail(Errc::kUnavailable, fmt::format("{}\n{}", words, done.error().text));
 }
 
 Result<Restic::Saved> BackupRun::save(const Restic& restic) {
@@ -198,21 +235,35 @@ Result<Restic::Saved> BackupRun::save(const Restic& restic) {
   auto opened = Session::open(socket_).and_then(
       [&](Session session) { return sources.open(session, status_, socket_, files_.mounts_folder()); });
   if (!opened) return pass(std::move(opened));
+  const auto checked = own_tag_.empty() ? Result<void>() : restic.check(files_.part_to_check().value_or(1));
   for (int attempt = 1;; ++attempt) {
-    const Inventory inventory(sources.folders());
-    auto saved = restic.save(status_.node.name, sources.folders());
+    auto paths = sources.folders();
+    const Inventory inventory(paths);
+    const auto list_rules = [&] { return BackupContents::of(sources.folders(), own_key_in(status_)); };
+    const auto rules = list_rules();
+    const auto contents = rules.file_text();
+    paths.push_back(absolute_path(files_.mounts_folder()) + "/" + kContentsFile);
+    auto saved = write_whole_file(paths.back(), contents, 0600).and_then([&] {
+      return restic.save(status_.node.name, paths, own_tag_);
+    });
+    ::unlink(paths.back().c_str());
     if (!saved) return saved;
+    saved->leave_out_new_file(contents.size());
     auto gaps = inventory.gaps_of(restic, saved->snapshot);
     if (!gaps) return pass(std::move(gaps));
     if (auto whole = sources.check_still_mounted(); !whole) return pass(std::move(whole));
     std::erase_if(saved->unread, has_vanished);
     // A file that is gone may live on as a copy, as after a move to another volume.
-    if (saved->unread.empty() && gaps->missed.empty() && (gaps->removed.empty() || attempt > 1)) {
+    const bool has_rules = rules.is_whole && rules.volumes == list_rules().volumes;
+    if (saved->unread.empty() && gaps->missed.empty() && has_rules && (gaps->removed.empty() || attempt > 1)) {
       print_paths("These were removed or replaced during the backup, so it lacks them", gaps->removed);
       sources.print_left_out(status_);
-      return restic.mark_good(saved->snapshot).and_then([&saved] { return saved; });
+      return finish(restic, saved->snapshot, checked).and_then([&saved] { return saved; });
     }
     if (attempt < kBackupAttempts) continue;
+    if (saved->unread.empty() && gaps->missed.empty())
+      return fail(Errc::kNotFound,
+                  "the backup is incomplete, since local folders or their rules kept changing; run it again");
     if (saved->unread.empty())
       return incomplete_backup("These were moved meanwhile", gaps->missed, "Run it again when fewer files are moved");
     return incomplete_backup("These cannot be read", saved->unread,
@@ -260,6 +311,12 @@ int BackupRun::run() {
   if (options_.is_daily && is_on_same_disk_) return give_up(same_disk_error());
   const auto lock = files_.lock();
   if (!lock) return give_up(lock.error());
+  if (path_exists(files_.unfinished_file())) {
+    return give_up(
+        {Errc::kRefused, fmt::format("a restore is not finished, so a backup would lack files; run `{} backup "
+                                     "--restore` again, or give it up: rm {}",
+                                     kinfs_command(socket_), pasteable(files_.unfinished_file()))});
+  }
   auto records = read_backup_records(socket_, record_.host);
   if (!records) return give_up(records.error());
   records_ = std::move(*records);
@@ -268,7 +325,9 @@ int BackupRun::run() {
     record_ = *own;
   catch_interrupts();
   const auto saved = open_repository().and_then([this](const Restic& restic) {
-    return (options_.is_daily ? set_up_daily() : Result<void>()).and_then([&] { return save(restic); });
+    return choose_thinning(restic)
+        .and_then([this] { return options_.is_daily ? set_up_daily() : Result<void>(); })
+        .and_then([&] { return save(restic); });
   });
   if (saved) print_success(*saved);
   const bool is_told = tell_cluster(saved);
@@ -285,6 +344,7 @@ int stop_daily_backup(const std::string& socket, const Status& status, const std
     const auto own = Launcher::of_host("", socket);
     auto done = own ? own->first.forget_backup_timer() : Result<void>();
     if (done) done = files.set_daily(std::nullopt);
+    if (done) done = files.set_part_to_check(std::nullopt);
     if (!done) return give_up(done.error());
   }
   const auto ended = read_backup_records(socket, host).and_then([&](std::vector<BackupRecord> records) {
@@ -305,10 +365,7 @@ int confirm_backup_password(const std::string& socket) {
                                                  "the user who makes it",
                                                  printable(files.password_file()))});
   }
-  if (::isatty(STDIN_FILENO) != 0) std::cerr << "kinfs: Type or paste the password from your own copy: ";
-  std::array<char, kMostTypedBytes> copy{};
-  std::cin.getline(copy.data(), copy.size());
-  if (auto kept = files.confirm_password(copy.data()); !kept) return give_up(kept.error());
+  if (auto kept = files.confirm_password(typed_password()); !kept) return give_up(kept.error());
   fmt::print("Your copy of the password is right. Keep it where it outlasts this host.\n");
   return kExitDone;
 }
@@ -333,6 +390,9 @@ int backup(const BackupOptions& options, const std::string& socket_option) {
     return wrong_usage("name a repository, such as /mnt/disk/backup or sftp:USER@HOST:/PATH; see kinfs-backup(7)");
   auto repository = checked_repository(chosen.repository);
   if (!repository) return give_up(repository.error());
+  if (options.restores) return refill(chosen, socket, *status, *repository);
+  if (options.thins && !options.is_daily && !options.repository.empty())
+    return wrong_usage("only the daily backup thins; add --daily, or leave the repository out");
   return BackupRun(chosen, socket, std::move(*status), std::move(*repository)).run();
 }
 

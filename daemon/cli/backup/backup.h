@@ -1,6 +1,7 @@
 // kinfs backup: saves all shared directories with restic, and tells the cluster. See kinfs-backup(7).
 #pragma once
 
+#include <optional>
 #include <string>
 
 namespace kinfs::daemon {
@@ -17,6 +18,10 @@ struct BackupOptions {
   bool confirms = false;  // instead, compare the password with the user's copy on standard input
   bool stops = false;  // end the daily backup instead
   std::string host;    // with `stops`; empty: this one
+  std::optional<bool> thins = {};  // for the daily backup; nullopt: as before, and a new one does
+  bool restores = false;           // instead, fill the empty cluster from the repository
+  std::string snapshot = {};       // with `restores`: the beginning of an id of restic
+  bool keeps_numbers = false;      // with `restores`: although other accounts have them here
 };
 
 /// Returns the exit code: 0 only if each file of each shared directory is in a backup on another disk.

@@ -5,9 +5,12 @@
 #include <sys/file.h>
 #include <sys/stat.h>
 
+#include <array>
 #include <cstring>
 #include <filesystem>
+#include <iostream>
 
+#include "daemon/base/numbers.h"
 #include "daemon/cli/common/conflict_search.h"
 #include "daemon/cli/common/mounts.h"
 #include "daemon/cli/setup/folders.h"
@@ -20,6 +23,7 @@ namespace {
 
 constexpr std::size_t kMostSettingBytes = 64 << 10;
 constexpr const char* kPasswordFileVariable = "RESTIC_PASSWORD_FILE";
+constexpr const char* kThinningEnding = ".thinning";
 
 /// The path may not exist yet, or be a symbolic link.
 bool lies_in_kinfs(const std::string& path) {
@@ -42,6 +46,12 @@ Result<void> check_is_secret(const std::string& file) {
 
 Result<void> write_private(const std::string& file, const std::string& text) {
   return make_folders(folder_above(file), 0700).and_then([&] { return write_whole_file(file, text, 0600); });
+}
+
+Result<void> write_or_remove(const std::string& file, const std::string& text) {
+  if (!text.empty()) return write_private(file, text);
+  if (::unlink(file.c_str()) != 0 && errno != ENOENT) return failure_at("remove", file);
+  return {};
 }
 
 std::string line_for(const std::string& repository) {
@@ -102,8 +112,16 @@ std::string shown_repository(const std::string& repository) {
   return at != std::string::npos && colon < at ? repository.substr(0, colon) + repository.substr(at) : repository;
 }
 
+std::string typed_password() {
+  constexpr std::size_t kMostTypedBytes = 4096;
+  if (::isatty(STDIN_FILENO) != 0) std::cerr << "kinfs: Type or paste the password from your own copy: ";
+  std::array<char, kMostTypedBytes> line{};
+  std::cin.getline(line.data(), line.size());
+  return without_outer_space(line.data());
+}
+
 BackupFiles::BackupFiles(const std::string& socket)
-    : stem_(backup_secrets_stem(socket)), daily_file_(backup_stem(socket) + kDailyEnding) {
+    : stem_(backup_secrets_stem(socket)), own_stem_(backup_stem(socket)) {
   const bool is_of_system = ::geteuid() == 0 && socket == absolute_path(usual_socket());
   mounts_folder_ =
       is_of_system ? of_instance("/run/kinfs-backup", "@") : user_state_folder() + stem_.substr(stem_.rfind('/'));
@@ -118,7 +136,7 @@ Result<Descriptor> BackupFiles::lock() const {
 }
 
 Result<std::optional<BackupFiles::Daily>> BackupFiles::daily() const {
-  auto text = read_whole_file(daily_file_, kMostSettingBytes);
+  auto text = read_whole_file(own_stem_ + kDailyEnding, kMostSettingBytes);
   if (!text && text.error().code == Errc::kNotFound) return std::nullopt;
   if (!text) return pass(std::move(text));
   text->erase(text->find_last_not_of('\n') + 1);
@@ -127,10 +145,23 @@ Result<std::optional<BackupFiles::Daily>> BackupFiles::daily() const {
 }
 
 Result<void> BackupFiles::set_daily(const std::optional<Daily>& daily) const {
-  const auto& file = daily_file_;
-  if (daily) return write_private(file, fmt::format("{}\n{}\n", daily->repository, daily->password_file));
-  if (::unlink(file.c_str()) != 0 && errno != ENOENT) return failure_at("remove", file);
-  return {};
+  return write_or_remove(own_stem_ + kDailyEnding,
+                         daily ? fmt::format("{}\n{}\n", daily->repository, daily->password_file) : "");
+}
+
+std::optional<int> BackupFiles::part_to_check() const {
+  const auto text = read_whole_file(own_stem_ + kThinningEnding, kMostSettingBytes);
+  if (!text) return std::nullopt;
+  return static_cast<int>(
+      std::clamp<std::int64_t>(parse_decimal(without_outer_space(*text)).value_or(1), 1, Restic::kParts));
+}
+
+Result<void> BackupFiles::set_part_to_check(std::optional<int> part) const {
+  return write_or_remove(own_stem_ + kThinningEnding, part ? fmt::format("{}\n", *part) : "");
+}
+
+Result<void> BackupFiles::note_unfinished(const std::string& tree) const {
+  return write_or_remove(unfinished_file(), tree);
 }
 
 bool BackupFiles::knows_repository(const std::string& repository) const {
@@ -163,11 +194,10 @@ Result<Environment> BackupFiles::environment(const std::string& given_file, bool
   return out;
 }
 
-Result<void> BackupFiles::make_password() const {
+Result<void> BackupFiles::make_password(const std::string& chosen) const {
   Bytes random(kMadeUpPasswordDigits / 2, '\0');
   if (::getentropy(random.data(), random.size()) != 0) return fail(Errc::kIo, "the system gives no random bytes");
-  const char* chosen = std::getenv("RESTIC_PASSWORD");
-  const bool is_chosen = chosen != nullptr && *chosen != '\0';
+  const bool is_chosen = !chosen.empty();
   // After a crash, the new password must pass neither for one that is confirmed, nor for one that the user has given.
   if (::unlink((stem_ + kKeptEnding).c_str()) != 0 && errno != ENOENT) return failure_at("remove", stem_ + kKeptEnding);
   return (is_unused() ? write_private(stem_ + kKnownEnding, "") : Result<void>())
@@ -182,7 +212,7 @@ Result<void> BackupFiles::note_password_kept() const { return write_private(stem
 Result<void> BackupFiles::confirm_password(const std::string& copy) const {
   auto password = read_whole_file(password_file(), kMostSettingBytes);
   if (!password) return pass(std::move(password));
-  if (without_outer_space(copy) == without_outer_space(*password)) return note_password_kept();
+  if (copy == without_outer_space(*password)) return note_password_kept();
   return fail(Errc::kRefused, fmt::format("that is not the password in {}; correct your copy, and try again",
                                           printable(password_file())));
 }

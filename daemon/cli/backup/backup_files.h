@@ -18,6 +18,9 @@ Result<std::string> checked_repository(const std::string& given);
 /// Returns the address of a repository without the password that it may have.
 std::string shown_repository(const std::string& repository);
 
+/// Reads one line from standard input, and asks for it on a terminal. Leaves out the space around it.
+std::string typed_password();
+
 class BackupFiles {
  public:
   /// `socket` is an absolute path.
@@ -38,6 +41,13 @@ class BackupFiles {
   /// Returns nullopt if no daily backup is set up.
   Result<std::optional<Daily>> daily() const;
   Result<void> set_daily(const std::optional<Daily>& daily) const;
+  /// Returns the part of the repository that the next daily backup checks; nullopt if it neither checks nor thins.
+  std::optional<int> part_to_check() const;
+  Result<void> set_part_to_check(std::optional<int> part) const;
+  /// This file names the tree of a backup whose restore has begun, and has not ended.
+  std::string unfinished_file() const { return own_stem_ + ".restoring"; }
+  /// An empty `tree` removes that file.
+  Result<void> note_unfinished(const std::string& tree) const;
   /// Whether note_repository() was ever called for it. If so, its absence is no reason to make it.
   bool knows_repository(const std::string& repository) const;
   Result<void> note_repository(const std::string& repository) const;
@@ -46,8 +56,8 @@ class BackupFiles {
   /// those of variables_file(). They name a password: `given_file`, else one that they name anyway, else
   /// password_file(). Fails with kRefused if a file with secrets is shared, or open to other users.
   Result<Environment> environment(const std::string& given_file, bool is_unattended) const;
-  /// Writes password_file(): the value of RESTIC_PASSWORD in this process, or else a random one.
-  Result<void> make_password() const;
+  /// Writes password_file(): `chosen`, or a random one if that is empty.
+  Result<void> make_password(const std::string& chosen) const;
   /// Whether kinfs has never made a password or opened a repository with these files.
   bool is_unused() const;
   /// Notes that the user has the password of password_file().
@@ -56,7 +66,7 @@ class BackupFiles {
   Result<void> confirm_password(const std::string& copy) const;
 
  private:
-  std::string stem_, daily_file_, mounts_folder_;
+  std::string stem_, own_stem_, mounts_folder_;  // other shares may have `stem_` too
 };
 
 }  // namespace kinfs::daemon

@@ -40,6 +40,11 @@ Result<int> end_daily_records(const std::string& socket, std::vector<BackupRecor
   return count;
 }
 
+std::string own_key_in(const Status& status) {
+  const auto self = std::ranges::find_if(status.hosts, &Status::Host::is_self);
+  return self == status.hosts.end() ? "" : self->public_key;
+}
+
 Result<void> take_over_daily_backups(const std::string& socket, const Status& status) {
   auto records = read_backup_records(socket, "");
   if (!records) return pass(std::move(records));

@@ -17,6 +17,9 @@ Result<void> write_backup_record(const std::string& socket, const BackupRecord& 
 Result<int> end_daily_records(const std::string& socket, std::vector<BackupRecord> records,
                               const std::string& kept_repository);
 
+/// Returns the public key of the host of `status`, in hexadecimal.
+std::string own_key_in(const Status& status);
+
 /// Ends each daily backup whose host is no member by `status`, since this host makes one now.
 Result<void> take_over_daily_backups(const std::string& socket, const Status& status);
 

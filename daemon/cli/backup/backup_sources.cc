@@ -10,6 +10,7 @@
 #include "daemon/cli/local/ignored_files.h"
 #include "daemon/cli/local/local_calls.h"
 #include "daemon/cli/setup/folders.h"
+#include "daemon/cli/setup/umount.h"
 
 namespace kinfs::daemon {
 namespace {
@@ -48,43 +49,50 @@ Result<std::map<std::string, OpenPath>> open_mounts(Status& status, const std::s
 
 }  // namespace
 
-BackupSources::~BackupSources() {
-  tops_.clear();
-  for (const auto& directory : own_mounts_) {
-    (void)unmount(directory, /*detach=*/true);
-    ::rmdir(directory.c_str());
+PassingMounts::~PassingMounts() {
+  for (; !directories_.empty(); directories_.pop_back()) {
+    (void)unmount(directories_.back(), /*detach=*/true);
+    ::rmdir(directories_.back().c_str());
   }
 }
 
-Result<std::string> BackupSources::mount_for_backup(const std::string& volume, const std::string& socket,
-                                                    const std::string& host) {
-  auto directory = mounts_folder_ + "/" + volume;
-  if (fs::mounted_at(directory)) (void)unmount(directory, /*detach=*/true);  // a backup that was killed has left it
+Result<void> PassingMounts::mount(const std::string& volume, const std::string& directory, const std::string& options) {
+  if (fs::mounted_at(directory)) (void)unmount(directory, /*detach=*/true);  // a command that was killed has left it
   auto helper = make_folders(directory, 0700).and_then([] { return find_program("mount.kinfs"); });
-  if (!helper) return helper;
-  own_mounts_.push_back(directory);
+  if (!helper) return pass(std::move(helper));
+  directories_.push_back(directory);
   std::string words;
-  auto code = run_program({*helper, volume, directory, "-o", fmt::format("ro,socket={},host={}", socket, host)},
-                          kBackupMountMs, &words);
+  auto code = run_program({*helper, volume, directory, "-o", options}, kBackupMountMs, &words);
   if (!code) return pass(std::move(code));
-  if (*code == kExitDone) return directory;
+  if (*code == kExitDone) return {};
   return fail(Errc::kUnavailable, fmt::format("cannot mount the volume {}: {}", volume, printable_lines(words)));
+}
+
+Result<void> PassingMounts::end(const std::string& socket) {
+  for (; !directories_.empty(); directories_.pop_back()) {
+    if (umount({directories_.back(), /*keeps=*/true}, socket) != kExitDone)
+      return fail(Errc::kUnavailable, "the last files may not be stored");
+    ::rmdir(directories_.back().c_str());
+  }
+  return {};
 }
 
 Result<void> BackupSources::open(Session& session, Status status, const std::string& socket,
                                  const std::string& mounts_folder) {
-  mounts_folder_ = absolute_path(mounts_folder);
+  const auto own_folder = absolute_path(mounts_folder);
   if (status.own_copy.first_copy_percent < 100 || (status.node.roaming && status.database.incomplete != 0))
     return fail(Errc::kUnavailable,
                 "this host is still being given names and small files; `kinfs sync` waits for them");
-  auto mounted = open_mounts(status, socket, mounts_folder_);
+  auto mounted = open_mounts(status, socket, own_folder);
   if (!mounted) return pass(std::move(mounted));
   auto volumes = file_volumes(session);
   if (!volumes) return pass(std::move(volumes));
   for (const auto& volume : *volumes) {
+    const auto directory = fmt::format("{}/{}", own_folder, volume);
     auto top = mounted->contains(volume)
                    ? Result<OpenPath>(std::move(mounted->at(volume)))
-                   : mount_for_backup(volume, socket, status.node.name).and_then(OpenPath::folder);
+                   : own_mounts_.mount(volume, directory, fmt::format("ro,socket={},host={}", socket, status.node.name))
+                         .and_then([&directory] { return OpenPath::folder(directory); });
     if (!top) return pass(std::move(top));
     tops_.push_back(std::move(*top));
   }

@@ -9,14 +9,26 @@
 
 namespace kinfs::daemon {
 
+/// Mounts that last only for one command.
+class PassingMounts {
+ public:
+  PassingMounts() = default;
+  PassingMounts(const PassingMounts&) = delete;
+  PassingMounts& operator=(const PassingMounts&) = delete;
+  /// Hides those that are left.
+  ~PassingMounts();
+
+  /// Makes the private folder `directory`, and mounts `volume` there with these options of mount.kinfs.
+  Result<void> mount(const std::string& volume, const std::string& directory, const std::string& options);
+  /// Unmounts all, and waits until the daemon at `socket` has their changes.
+  Result<void> end(const std::string& socket);
+
+ private:
+  std::vector<std::string> directories_;
+};
+
 class BackupSources {
  public:
-  BackupSources() = default;
-  BackupSources(const BackupSources&) = delete;
-  BackupSources& operator=(const BackupSources&) = delete;
-  /// Ends the mounts that open() has made.
-  ~BackupSources();
-
   /// Finds the mounts of the daemon at `socket`, and keeps them busy, so that a plain umount(8) fails. A volume that
   /// this host never mounts is mounted read-only below `mounts_folder`. Fails with kUnavailable if a mount is down, if
   /// there is none, or if the host may lack names.
@@ -29,11 +41,8 @@ class BackupSources {
   void print_left_out(const Status& status) const;
 
  private:
-  Result<std::string> mount_for_backup(const std::string& volume, const std::string& socket, const std::string& host);
-
-  std::string mounts_folder_;
-  std::vector<OpenPath> tops_;
-  std::vector<std::string> own_mounts_;
+  PassingMounts own_mounts_;
+  std::vector<OpenPath> tops_;  // closed before these end
 };
 
 }  // namespace kinfs::daemon

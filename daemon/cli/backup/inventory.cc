@@ -45,7 +45,12 @@ void walk_inventory(const std::vector<std::string>& folders, const VisitListed& 
   }
 }
 
-/// restic's JSON has U+FFFD for each byte that is not UTF-8, so neither counts.
+void add_unless_below_last(std::vector<std::string>& paths, const std::string& path) {
+  if (paths.empty() || !path.starts_with(paths.back() + "/")) paths.push_back(path);
+}
+
+}  // namespace
+
 std::size_t hash_of_path(const std::string& path) {
   constexpr std::string_view kReplacement = "\uFFFD";
   auto text = Json(path).dump(-1, ' ', false, Json::error_handler_t::ignore);
@@ -53,12 +58,6 @@ std::size_t hash_of_path(const std::string& path) {
     text.erase(at, kReplacement.size());
   return std::hash<std::string>()(text);
 }
-
-void add_unless_below_last(std::vector<std::string>& paths, const std::string& path) {
-  if (paths.empty() || !path.starts_with(paths.back() + "/")) paths.push_back(path);
-}
-
-}  // namespace
 
 Inventory::Inventory(std::vector<std::string> folders) : folders_(std::move(folders)) {
   walk_inventory(folders_, [this](std::string path, std::string identity) {

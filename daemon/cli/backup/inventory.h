@@ -11,6 +11,9 @@
 
 namespace kinfs::daemon {
 
+/// Returns a hash that a path shares with its form in restic's JSON, which has U+FFFD for each byte that is not UTF-8.
+std::size_t hash_of_path(const std::string& path);
+
 class Inventory {
  public:
   /// Lists the trees at `folders` now, without sockets and other file systems, as restic saves them. Passes over

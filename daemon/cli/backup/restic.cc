@@ -2,6 +2,8 @@
 
 #include <fmt/format.h>
 
+#include <algorithm>
+
 #include "daemon/cli/common/process.h"
 #include "daemon/cli/common/progress_line.h"
 
@@ -29,6 +31,7 @@ Result<Restic::Ended> Restic::run(std::vector<std::string> words, const std::fun
   Ended out;
   const auto take_line = [&](const std::string& line) {
     const auto json = Json::parse(line, nullptr, /*allow_exceptions=*/false);
+    if (take && json.is_array()) return take(json);
     const auto type = json.is_object() ? json.value("message_type", json.value("struct_type", "")) : "";
     if (take && !type.empty() && type != "exit_error") return take(json);
     if (line.empty()) return;
@@ -51,7 +54,7 @@ Result<Restic::Ended> Restic::run(std::vector<std::string> words, const std::fun
   if (!code) return pass(std::move(code));
   take_line(rest);
   out.code = *code;
-  if (interrupted()) return fail(Errc::kCancelled, "the backup was interrupted; the next one goes on from there");
+  if (interrupted()) return fail(Errc::kCancelled, "restic was interrupted; the next run goes on from there");
   if (out.words.empty()) out.words = fmt::format("it has ended with status {}", out.code);
   return out;
 }
@@ -81,7 +84,7 @@ Result<void> Restic::list(const std::string& snapshot, const std::function<void(
 
 Result<void> Restic::mark_good(const std::string& snapshot) const {
   (void)run({"unlock"});  // only the locks of programs that have died
-  auto ended = run({"tag", "--set", "kinfs", snapshot});
+  auto ended = run({"tag", "--remove=incomplete", "--add=kinfs", snapshot});
   if (!ended) return pass(std::move(ended));
   // restic only warns if it cannot change a snapshot.
   if (ended->code == 0 && ended->words.find("no snapshots were modified") == std::string::npos) return {};
@@ -91,10 +94,69 @@ Result<void> Restic::mark_good(const std::string& snapshot) const {
                   ended->words);
 }
 
-Result<Restic::Saved> Restic::save(const std::string& host, const std::vector<std::string>& folders) const {
+Result<void> Restic::check(int part) const {
+  (void)run({"unlock"});
+  return run_to_success({"check", "--quiet", fmt::format("--read-data-subset={}/{}", part, kParts)});
+}
+
+Result<void> Restic::adopt(const std::string& host, const std::string& own_tag) const {
+  auto all = snapshots();
+  if (!all) return pass(std::move(all));
+  const auto is_own_tag = [](const std::string& tag) { return tag.starts_with(kOwnTagPrefix); };
+  std::vector<std::string> words;
+  for (const auto& one : *all) {
+    if (one.host == host && std::ranges::none_of(one.tags, is_own_tag)) words.push_back(one.id);
+  }
+  if (words.empty()) return {};
+  words.insert(words.begin(), {"tag", "--add=" + own_tag});
+  return run_to_success(std::move(words));
+}
+
+/// restic counts only the days that have a snapshot, so neither a pause nor a clock that jumps ahead removes more.
+Result<void> Restic::thin(const std::string& own_tag) const {
+  return run_to_success({"forget", "--quiet", "--tag=kinfs," + own_tag, "--group-by=", "--keep-daily=14",
+                         "--keep-weekly=8", "--keep-monthly=12", "--keep-yearly=1000"});
+}
+
+Result<void> Restic::prune(const std::string& own_tag) const {
+  return run_to_success({"forget", "--quiet", "--tag=" + own_tag, "--group-by=", "--keep-tag=kinfs"}).and_then([this] {
+    return run_to_success({"prune", "--quiet"});
+  });
+}
+
+Result<std::vector<Restic::Listed>> Restic::snapshots() const {
+  std::vector<Listed> out;
+  const auto take = [&out](const Json& all) {
+    for (const auto& one : all.is_array() ? all : Json::array()) {
+      out.push_back({one.value("id", ""), one.value("hostname", ""),
+                     one.value("time", "").substr(0, sizeof "YYYY-MM-DDThh:mm" - 1), one.value("tree", ""),
+                     one.value("paths", std::vector<std::string>()), one.value("tags", std::vector<std::string>())});
+    }
+    std::ranges::reverse(out);
+  };
+  return run_to_success({"snapshots", "--json", "--no-lock", "--tag=kinfs", "--tag=incomplete"}, take).map([&out] {
+    return std::move(out);
+  });
+}
+
+Result<Json> Restic::read(const std::string& snapshot, const std::string& path) const {
+  Json out;
+  return run_to_success({"dump", "--no-lock", snapshot, path}, [&out](const Json& line) { out = line; }).map([&out] {
+    return std::move(out);
+  });
+}
+
+Result<void> Restic::restore(const std::string& snapshot, const std::string& target) const {
+  return run_to_success({"restore", "--no-lock", "--target=" + target, snapshot});
+}
+
+Result<Restic::Saved> Restic::save(const std::string& host, const std::vector<std::string>& folders,
+                                   const std::string& own_tag) const {
   // If this fails, the backup says what is wrong.
   if (auto unlocked = run({"unlock"}); !unlocked) return pass(std::move(unlocked));
-  std::vector<std::string> words{"backup", "--json", "--one-file-system", "--tag=incomplete", "--host=" + host, "--"};
+  std::vector<std::string> words{"backup", "--json", "--one-file-system", "--tag=incomplete", "--host=" + host};
+  if (!own_tag.empty()) words.push_back("--tag=" + own_tag);
+  words.emplace_back("--");
   words.insert(words.end(), folders.begin(), folders.end());
   Saved out;
   ProgressLine progress;

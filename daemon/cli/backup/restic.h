@@ -3,6 +3,7 @@
 // Calls fail with kCancelled after an interrupt (catch_interrupts()), and else with restic's last words.
 #pragma once
 
+#include <algorithm>
 #include <cstdint>
 #include <functional>
 #include <string>
@@ -12,6 +13,9 @@
 #include "daemon/cli/common/session.h"
 
 namespace kinfs::daemon {
+
+/// Begins the tag of the snapshots that one host may thin.
+inline constexpr const char* kOwnTagPrefix = "thinned-by-";
 
 class Restic {
  public:
@@ -28,15 +32,44 @@ class Restic {
     std::uint64_t files = 0, bytes = 0, read_files = 0, added_bytes = 0;
     /// The paths that restic could not read. The snapshot lacks them, and may lack more: see Inventory.
     std::vector<std::string> unread;
+    /// Takes a file of this size out of the counts.
+    void leave_out_new_file(std::uint64_t size) {
+      files -= std::min<std::uint64_t>(files, 1);
+      read_files -= std::min<std::uint64_t>(read_files, 1);
+      bytes -= std::min(bytes, size);
+    }
   };
   /// Saves `folders`, without other file systems below them, and shows the progress. The snapshot gets the tag
-  /// "incomplete". First removes the locks of programs that have died.
-  Result<Saved> save(const std::string& host, const std::vector<std::string>& folders) const;
+  /// "incomplete", and `own_tag` unless that is empty. First removes the locks of programs that have died.
+  Result<Saved> save(const std::string& host, const std::vector<std::string>& folders,
+                     const std::string& own_tag) const;
   /// Visits the path of each file and folder in `snapshot`. Each byte that is not UTF-8 comes as U+FFFD.
   Result<void> list(const std::string& snapshot, const std::function<void(const std::string&)>& visit) const;
-  /// Replaces the tag of save() by "kinfs", which a restore asks for. Fails while another program uses the
+  /// Replaces the tag "incomplete" by "kinfs", which a restore asks for. Fails while another program uses the
   /// repository.
   Result<void> mark_good(const std::string& snapshot) const;
+
+  static constexpr int kParts = 30;
+  /// Checks the structure of the repository, and reads one part of its data: 1 to kParts.
+  Result<void> check(int part) const;
+  /// Gives `own_tag` to the snapshots that kinfs has made on `host`, unless they have such a tag.
+  Result<void> adopt(const std::string& host, const std::string& own_tag) const;
+  /// Removes the good snapshots with `own_tag` that the rule of kinfs-backup(7) does not keep.
+  Result<void> thin(const std::string& own_tag) const;
+  /// Removes the other snapshots with `own_tag`, and frees the room of all that were removed.
+  Result<void> prune(const std::string& own_tag) const;
+
+  struct Listed {
+    std::string id, host, time;
+    std::string tree;  // unlike the id, it outlasts a new tag
+    std::vector<std::string> paths, tags;
+  };
+  /// Returns those that kinfs has made, the newest first.
+  Result<std::vector<Listed>> snapshots() const;
+  /// Returns the contents of a file that is one line with a JSON array.
+  Result<Json> read(const std::string& snapshot, const std::string& path) const;
+  /// Writes each path of the snapshot below the folder `target`.
+  Result<void> restore(const std::string& snapshot, const std::string& target) const;
 
  private:
   struct Ended {

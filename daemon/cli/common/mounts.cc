@@ -1,6 +1,7 @@
 #include "daemon/cli/common/mounts.h"
 
 #include <dirent.h>
+#include <fcntl.h>
 #include <fmt/format.h>
 #include <signal.h>
 #include <sys/mount.h>
@@ -74,6 +75,13 @@ std::string unnamed_socket_of(pid_t pid) {
     if (note && (note->server == pid || note->guardian == pid)) return note->socket;
   }
   return st.st_uid == ::geteuid() ? usual_socket(kDefaultSocket, "") : kDefaultSocket;
+}
+
+/// Follows a link in /proc. Asks no file system, so it cannot hang on one.
+bool lies_on(const std::filesystem::path& link, const std::string& device) {
+  struct statx st {};
+  return ::statx(AT_FDCWD, link.c_str(), AT_STATX_DONT_SYNC, 0, &st) == 0 &&
+         fmt::format("{}:{}", st.stx_dev_major, st.stx_dev_minor) == device;
 }
 
 }  // namespace
@@ -207,6 +215,19 @@ std::vector<MountPlace> places_of_device(const std::string& device) {
     if (name.find_first_not_of("0123456789") == std::string::npos) look(name);
   }
   return out;
+}
+
+bool uses_device(const std::filesystem::path& process, const std::string& device) {
+  const bool is_self = process.filename() == std::to_string(::getpid());
+  std::error_code error;
+  for (std::filesystem::directory_iterator it(process / "fd", error), end; it != end; it.increment(error)) {
+    if (is_self && ::fcntl(std::stoi(it->path().filename()), F_GETFD) != 0) continue;
+    if (lies_on(it->path(), device)) return true;
+  }
+  const auto in_maps =
+      fmt::format(" {:02x}:{:02x} ", std::stoul(device), std::stoul(device.substr(device.find(':') + 1)));
+  return lies_on(process / "cwd", device) || lies_on(process / "root", device) ||
+         read_small(process / "maps").find(in_maps) != std::string::npos;
 }
 
 Result<void> unmount(const std::string& directory, bool detach) {

@@ -2,6 +2,7 @@
 #pragma once
 
 #include <cstdint>
+#include <filesystem>
 #include <map>
 #include <optional>
 #include <string>
@@ -56,6 +57,10 @@ struct MountPlace {
 /// Returns where the file system with this device is mounted, in all mount namespaces that have a process which this
 /// one can see. Those of this namespace come first.
 std::vector<MountPlace> places_of_device(const std::string& device);
+
+/// Whether a process has something open on the file system with this device, or works there. `process` is a folder of
+/// /proc. Of this process, only the descriptors that it has inherited count.
+bool uses_device(const std::filesystem::path& process, const std::string& device);
 
 /// Unmounts `directory`. Fails with kBusy when it is in use, unless `detach` hides it at once. Uses fusermount3 when
 /// this user may not unmount.

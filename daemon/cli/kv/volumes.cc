@@ -37,11 +37,12 @@ kinfs::fs::DirectoryAttributes top_of_caller(const std::string& socket) {
 }
 
 /// `known`: the volumes of kind fs.
-Result<void> create_for_files(Session& session, const VolumeOptions& options, const std::vector<std::string>& known) {
-  const auto& name = options.name;
+Result<bool> create_for_files(Session& session, const std::string& socket, const std::string& name,
+                              const std::vector<std::string>& known) {
   const RowKey listed{kVolumeHome, kinfs::fs::kTopsPartition, name};
-  if (name == kinfs::fs::kHomeName) return {};
-  if (std::ranges::count(known, name) != 0) return put_value(session, listed, "");  // it may have the mark of a removal
+  if (name == kinfs::fs::kHomeName) return false;
+  // It may have the mark of a removal.
+  if (std::ranges::count(known, name) != 0) return put_value(session, listed, "").map([] { return false; });
   if (name.starts_with('-'))
     return fail(Errc::kInvalid, "mount would take a name that begins with - for an option; choose another one");
   if (known.size() >= kinfs::fs::kMostFileVolumes) {
@@ -52,23 +53,23 @@ Result<void> create_for_files(Session& session, const VolumeOptions& options, co
   if (!others) return pass(std::move(others));
   if (std::ranges::count(*others, name, &Volume::name) != 0) return volume_name_taken(name, "keys");
   const RowKey top{kVolumeHome, kinfs::fs::partition_key(kinfs::fs::top_of(name)), ""};
-  const auto attributes = encode(top_of_caller(socket_path_of(options.socket)));
-  if (auto owned = put_value(session, top, attributes, /*only_new=*/true); !owned) return owned;
-  if (auto done = put_value(session, listed, ""); !done) return done;
-  complain(fmt::format("volume {0} is ready. On each host that needs it, run: kinfs mount --keep {0} DIR", name));
-  return {};
+  return put_value(session, top, encode(top_of_caller(socket)), /*only_new=*/true)
+      .and_then([&] { return put_value(session, listed, ""); })
+      .map([] { return true; });
 }
 
 int change(const VolumeOptions& options, VolumesRequest::Change what, Type type) {
   if (auto good = check_name(options.name, "a volume's name"); !good) return wrong_usage(good.error().text);
   auto session = Session::open(socket_path_of(options.socket));
   if (!session) return give_up(session.error());
-  const auto with_files = file_volumes(*session);
   if (options.files) {
-    const auto made =
-        with_files.and_then([&](const auto& known) { return create_for_files(*session, options, known); });
-    return made ? kExitDone : give_up(made.error());
+    const auto is_new = create_file_volume(*session, socket_path_of(options.socket), options.name);
+    if (is_new.value_or(false))
+      complain(fmt::format("volume {0} is ready. On each host that needs it, run: kinfs mount --keep {0} DIR",
+                           options.name));
+    return is_new ? kExitDone : give_up(is_new.error());
   }
+  const auto with_files = file_volumes(*session);
   // The daemon knows of home itself.
   if (with_files && what == VolumesRequest::Change::kCreate &&
       std::count(with_files->begin() + 1, with_files->end(), options.name) != 0) {
@@ -119,6 +120,11 @@ Result<void> remove_named(Session& session, const VolumeOptions& options) {
 }
 
 }  // namespace
+
+Result<bool> create_file_volume(Session& session, const std::string& socket, const std::string& name) {
+  return file_volumes(session).and_then(
+      [&](const auto& known) { return create_for_files(session, socket, name, known); });
+}
 
 int volume_create(const VolumeOptions& options) {
   const auto& word = options.type.empty() ? options.policy : options.type;

@@ -19,27 +19,6 @@
 namespace kinfs::daemon {
 namespace {
 
-/// Follows a link in /proc. Asks no file system, so it cannot hang on one.
-bool lies_on(const std::filesystem::path& link, const std::string& device) {
-  struct statx st {};
-  return ::statx(AT_FDCWD, link.c_str(), AT_STATX_DONT_SYNC, 0, &st) == 0 &&
-         fmt::format("{}:{}", st.stx_dev_major, st.stx_dev_minor) == device;
-}
-
-/// `process` is a folder of /proc. Of this process, only the descriptors that it has inherited count.
-bool uses_device(const std::filesystem::path& process, const std::string& device) {
-  const bool is_self = process.filename() == std::to_string(::getpid());
-  std::error_code error;
-  for (std::filesystem::directory_iterator it(process / "fd", error), end; it != end; it.increment(error)) {
-    if (is_self && ::fcntl(std::stoi(it->path().filename()), F_GETFD) != 0) continue;
-    if (lies_on(it->path(), device)) return true;
-  }
-  const auto in_maps =
-      fmt::format(" {:02x}:{:02x} ", std::stoul(device), std::stoul(device.substr(device.find(':') + 1)));
-  return lies_on(process / "cwd", device) || lies_on(process / "root", device) ||
-         read_small(process / "maps").find(in_maps) != std::string::npos;
-}
-
 /// umount(2) cannot tell this, because the calling command uses the mount too.
 Result<void> check_unused(const fs::Mounted& mount) {
   std::vector<std::string> users;

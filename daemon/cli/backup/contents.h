@@ -1,0 +1,56 @@
+// What a backup must know beside the files to fill a new server: volumes, rules and accounts. Each backup has it as
+// one more file, so the fields are a stored format (fs/format/fields.h).
+#pragma once
+
+#include <cstdint>
+#include <string>
+#include <tuple>
+#include <vector>
+
+#include "daemon/cli/common/session.h"
+
+namespace kinfs::daemon {
+
+/// The name of that file. No volume can have it.
+inline constexpr const char* kContentsFile = "@contents";
+
+struct BackupContents {
+  /// A folder that has rules, or is the top of a local one.
+  struct Folder {
+    std::string path;   // below the top of the volume; empty or with a slash in front
+    std::string about;  // a settle::Folder
+    static auto fields(auto& v) { return std::tie(v.path, v.about); }
+    bool operator==(const Folder&) const = default;
+  };
+  struct Volume {
+    std::string name;
+    std::string path;             // in the backup
+    std::vector<Folder> folders;  // each before those below it
+    static auto fields(auto& v) { return std::tie(v.name, v.path, v.folders); }
+    bool operator==(const Volume&) const = default;
+  };
+  std::vector<Volume> volumes;
+  bool has_names = false;  // some volume is not empty
+  std::string accounts;    // of the host, as fs::People::text() writes them
+  std::vector<std::string> other_shares;
+  std::string host_key;
+  static auto fields(auto& v) { return std::tie(v.volumes, v.has_names, v.accounts, v.other_shares, v.host_key); }
+  bool is_whole = true;  // all rules could be read; this is not stored
+
+  /// `tops` are the mounts of all volumes. Passes over the folders that it cannot read, since restic names these.
+  static BackupContents of(const std::vector<std::string>& tops, const std::string& host_key);
+  /// The file is one line: a JSON array with the packed record in hexadecimal. So it passes through restic's output.
+  std::string file_text() const;
+  /// Fails with kCorrupt.
+  static Result<BackupContents> from_json(const Json& line);
+  /// Returns a line for each account whose files would belong to somebody else on this machine.
+  std::vector<std::string> clashes() const;
+};
+
+/// Makes the local folders of `volume` in its mount `top`, and sets the rules for the files of single hosts. Call it
+/// before the files come. The rules of the host that made the backup become those of this one.
+Result<void> prepare_volume(const BackupContents::Volume& volume, const std::string& top);
+/// Sets the rules for new local folders. Call it last, or they would take in folders that were shared.
+Result<void> finish_volume(const BackupContents::Volume& volume, const std::string& top);
+
+}  // namespace kinfs::daemon

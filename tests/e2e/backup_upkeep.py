@@ -1,0 +1,152 @@
+"""Tests that a daily backup thins and checks itself, and that one command fills a new server from it."""
+import glob
+import json
+import os
+
+import backup
+import lab as e2e
+from backup import FILL, PASSWORD, REPOSITORY, described
+from hosts import SHARED, Host
+from joining import ATTENTION, DONE, REFUSED, UNREACHABLE
+from lab import read, write
+
+THINNING = "/etc/kinfs/backup.thinning"
+
+
+class Thinning(backup.Backups):
+    COUNT = 1
+
+    def setUp(self) -> None:
+        super().setUp()
+        self.host = self.hosts[1]
+        self.start_cluster(self.host)
+        write(self.on(self.host, "letter"), "dear")
+
+    def snapshots(self) -> list[dict[str, object]]:
+        return json.loads(self.restic(self.host, "snapshots", "--json"))
+
+    def add(self, time: str, tags: str, host: str = "host1") -> None:
+        self.restic(self.host, "backup", f"--time={time}", f"--tag={tags}", f"--host={host}", SHARED)
+
+    def times(self) -> list[str]:
+        return [str(one["time"])[:13] for one in self.snapshots()]
+
+    def test_only_its_own_snapshots_go(self) -> None:
+        self.backup(self.host, ATTENTION, "thins the earlier ones", options=("--daily", REPOSITORY))
+        (own,) = set(self.tags(self.host)[0]) - {"kinfs"}
+        for hour, tags in (("01", "kinfs"), ("02", "incomplete"), ("03", f"kinfs,{own}"), ("04", f"kinfs,{own}"),
+                           ("05", f"incomplete,{own}")):
+            self.add(f"2021-03-01 {hour}:00:00", tags)
+        self.add("2021-03-01 00:00:00", f"kinfs,{own}")  # later releases of restic keep the very oldest one
+        self.backup(self.host, DONE, options=())
+        self.assertEqual([time[-2:] for time in self.times() if "2021-03-01T00" < time < "2022"], ["01", "02", "04"])
+        self.assertEqual(len([time for time in self.times() if time > "2022"]), 2)
+
+    def test_an_earlier_set_up_thins_nothing_until_it_is_asked(self) -> None:
+        self.backup(self.host, ATTENTION, options=("--daily", "--no-thin", REPOSITORY))
+        self.assertFalse(os.path.exists(self.host.path(THINNING)))  # as after an upgrade
+        for hour, host in (("00", "host1"), ("01", "host1"), ("02", "other"), ("03", "host1")):
+            self.add(f"2021-03-01 {hour}:00:00", "kinfs", host)
+        self.backup(self.host, ATTENTION, options=("--daily", REPOSITORY))
+        self.assertEqual(self.tags(self.host), [["kinfs"]] * 6)
+        self.backup(self.host, DONE, "thins the earlier ones", options=("--thin",))
+        self.assertEqual([time[-2:] for time in self.times() if "2021-03-01T00" < time < "2022"], ["02", "03"])
+
+    def test_damage_fails_each_backup_from_then_on(self) -> None:
+        self.backup(self.host, ATTENTION, options=("--daily", REPOSITORY))
+        write(self.on(self.host, "film"), os.urandom(1 << 20))
+        self.backup(self.host, DONE, options=())
+        self.assertEqual(read(self.host.path(THINNING)), b"3\n")
+        pack = max(glob.glob(self.host.path(REPOSITORY + "/data/*/*")), key=os.path.getsize)
+        write(pack, read(pack)[:1000] + b"rot!" + read(pack)[1004:])
+        write(self.host.path(THINNING), str(int(os.path.basename(pack)[:2], 16) % 30 + 1))  # restic's part for it
+        for _ in range(2):
+            self.backup(self.host, UNREACHABLE, "fails its check", options=())
+        self.assertEqual(len(self.snapshots()), 4)
+        self.says(self.host.run("kinfs", "status"), None, "fails its check")
+
+
+class Refill(backup.Backups):
+    COUNT = 2
+
+    def setUp(self) -> None:
+        super().setUp()
+        self.old, self.new = self.hosts.all
+        for host in self.hosts.all:
+            host.keep_etc_apart()
+            host.must("useradd", "--uid", "4321", "first")
+            self.start_cluster(host)
+        self.old.must("sh", "-ec", FILL, SHARED)
+
+    def move_the_disk(self) -> bytes:
+        """Returns the password."""
+        self.backup(self.old, DONE)
+        e2e.must("cp", "-a", self.old.path(REPOSITORY), self.new.path(REPOSITORY))
+        return read(self.old.path(PASSWORD))
+
+    def restore(self, password: bytes, code: int, *words: str, options: tuple[str, ...] = ()) -> None:
+        self.says(self.new.run("kinfs", "backup", "--restore", REPOSITORY, *options, stdin=password), code, *words)
+
+    def rules(self, host: Host) -> list[str]:
+        listed = host.must("sh", "-ec", f"kinfs local --list {SHARED}; kinfs per-host --list {SHARED}")
+        return sorted(listed.replace(host.name, "HOST").splitlines())
+
+    def test_volumes_and_rules_come_back(self) -> None:
+        self.old.must("sh", "-ec", f"""cd {SHARED}; mkdir -p code/build; echo shared >code/build/old
+            kinfs local --name build code; kinfs local --name '*.cache' code; kinfs local photos/thumbnails
+            echo own >photos/thumbnails/one; kinfs per-host code/.env; echo secret >code/.env
+            kinfs volume create music --files; mkdir /srv/music; kinfs mount music /srv/music
+            echo tune >/srv/music/song""")
+        password = self.move_the_disk()
+        self.restore(b"wrong\n", REFUSED, "another password")
+        self.restore(b" " + password.strip() + b"\r\n", DONE, f"home is back in {SHARED}", "mount --keep music")
+        self.assertEqual(described(self.on(self.new, "")), described(self.on(self.old, "")))
+        self.assertEqual(self.rules(self.new), self.rules(self.old))
+        self.assertEqual(self.new.must("findmnt", "-rnt", "fuse.kinfs", "-o", "TARGET").split(), [SHARED])
+        song = self.new.must("sh", "-ec", "mkdir /srv/tunes; kinfs mount music /srv/tunes; cat /srv/tunes/song")
+        self.assertEqual(song, "tune\n")
+        self.assertNotIn("backup_password", self.problems(self.new))
+        self.restore(b"", REFUSED, "has files")
+
+    def test_a_restore_that_has_failed_goes_on(self) -> None:
+        self.old.must("sh", "-ec", f"cd {SHARED}; ln -s film \"$(printf 'th\\351')\"")
+        password = self.move_the_disk()
+        write(self.new.path(PASSWORD), password)
+        os.chmod(self.new.path(PASSWORD), 0o600)
+        self.backup(self.new, DONE, "has 0 files")  # the empty server's own backup is the latest one
+        pack = max(glob.glob(self.new.path(REPOSITORY + "/data/*/*")), key=os.path.getsize)
+        whole = read(pack)
+        write(pack, whole[:100_000] + b"rot!" + whole[100_004:])
+        self.restore(b"", UNREACHABLE, "same command continues")
+        self.backup(self.new, REFUSED, "a restore is not finished")
+        write(pack, whole)
+        self.restore(b"", DONE)
+        self.assertEqual(described(self.on(self.new, "")), described(self.on(self.old, "")))
+
+    def test_the_user_chooses_among_hosts(self) -> None:
+        write(self.new.path(PASSWORD), self.move_the_disk())
+        os.chmod(self.new.path(PASSWORD), 0o600)
+        write(self.on(self.new, "trial"), "does it work?")
+        self.backup(self.new, DONE)
+        os.unlink(self.on(self.new, "trial"))
+        old = json.loads(self.restic(self.new, "snapshots", "--json"))[0]["short_id"]
+        self.restore(b"", REFUSED, f"--from {old}   (host1")
+        self.restore(b"", DONE, options=("--from", old))
+        self.assertIn("film", os.listdir(self.on(self.new, "")))
+
+    def test_no_share_gets_the_files_of_another_one(self) -> None:
+        for host in self.hosts.all:
+            host.must("kinfs", "share", "create", "team", "/srv/team", "--data-dir", "/srv/team-data")
+        self.restore(self.move_the_disk(), REFUSED, "another share", "share-team", options=("--share", "team"))
+        self.assertEqual(os.listdir(self.new.path("/srv/team")), [])
+
+    def test_no_file_goes_to_another_person(self) -> None:
+        password = self.move_the_disk()
+        self.new.must("usermod", "--login", "second", "first")
+        self.restore(password, REFUSED, "the user first had the number 4321; here second has 4321")
+        self.assertEqual(os.listdir(self.on(self.new, "")), [])
+        self.restore(b"", DONE, options=("--keep-numbers",))
+
+
+if __name__ == "__main__":
+    e2e.main()
