@@ -41,7 +41,7 @@ struct HandoverReport {
   std::uint64_t offered = 0, total = 0;  // versions of this part, and of the whole history
   std::vector<std::string> heirs;        // their names
   std::vector<VersionLeftBehind> left_behind;
-  std::uint64_t unsent_blocks = 0;  // unless this is 0, nothing was offered yet: repeat the request in a moment
+  std::uint64_t unsent_blocks = 0;  // unless this is 0, blocks are on their way: repeat the request in a moment
   static auto fields(auto& v) { return std::tie(v.rest, v.offered, v.total, v.heirs, v.left_behind, v.unsent_blocks); }
 };
 

@@ -5,6 +5,7 @@
 #include <algorithm>
 
 #include "daemon/host/copies/service.h"
+#include "fs/files/content_check.h"
 #include "fs/format/links.h"
 
 namespace kinfs::daemon {
@@ -36,11 +37,20 @@ std::vector<Command> HistoryHandover::commands() {
     }
     spawn(offer_part(std::move(request)), respond);
   };
-  return {handing, command_for<AdoptCall>(adopting), command_for<HandBackCall>(handing_back)};
+  const auto fetching = [this](const Call& call, const auto& records, const Respond<FetchPastCall>& respond) {
+    if (call.caller != Caller::kPeer) return respond(fail(Errc::kRefused, "only another host can hand a history over"));
+    respond(fetch(records));
+  };
+  return {handing, command_for<AdoptCall>(adopting), command_for<HandBackCall>(handing_back),
+          command_for<FetchPastCall>(fetching)};
 }
 
 void HistoryHandover::tick() {
-  if (env_.mono_ms() > adopts_until_ms_) host_.history().end_adoption();
+  if (env_.mono_ms() > adopts_until_ms_) {
+    host_.history().end_adoption();
+    asked_for_.clear();
+    to_fetch_.resize(std::min<std::size_t>(to_fetch_.size(), 1));
+  }
   if (env_.mono_ms() < lends_from_ms_) return;
   const auto loan = host_.history().next_loan();
   if (!loan) return;
@@ -164,6 +174,37 @@ Task<std::vector<bool>> HistoryHandover::count_blocks(const std::vector<Heir>* h
   co_return out;
 }
 
+Task<std::uint64_t> HistoryHandover::have_fetched(const std::vector<Heir>* heirs,
+                                                  std::vector<fs::PastVersion> records) {
+  std::uint64_t left = 0;
+  for (const auto& heir : *heirs) {
+    if (!host_.node().roams(heir.node)) continue;
+    auto asking = ask_peer<FetchPastCall>(host_.peers(), host_.node(), heir.node, records, kAdoptTimeoutMs);
+    const auto got = co_await asking;
+    left += got ? got->versions : 0;
+  }
+  co_return left;
+}
+
+FetchesLeft HistoryHandover::fetch(const std::vector<fs::PastVersion>& records) {
+  const bool was_idle = to_fetch_.empty();
+  for (const auto& one : records) {
+    if (one.version.tree && asked_for_.insert(*one.version.tree).second) to_fetch_.push_back(*one.version.tree);
+  }
+  if (was_idle) spawn(fetch_all(), [](Unit) {});
+  return {to_fetch_.size()};
+}
+
+/// A roaming host keeps the blocks that it reads, while it has room. The giver's count finds those that have not come.
+Task<Unit> HistoryHandover::fetch_all() {
+  fs::BlockCache no_cache(0);
+  for (; !to_fetch_.empty(); to_fetch_.pop_front()) {
+    fs::ContentCheck reading(host_.client(), no_cache, kVolumeHome, to_fetch_.front(), fs::ContentCheck::Proof::kRead);
+    for (bool goes_on = true; goes_on && !reading.is_done();) goes_on = (co_await reading.step()).has_value();
+  }
+  co_return Unit{};
+}
+
 Task<Result<HandoverReport>> HistoryHandover::hand_over(HandoverRequest request) {
   if (request.giver != NodeId{}) {
     auto asking = ask_peer<HandBackCall>(host_.peers(), host_.node(), request.giver, request, 2 * kAdoptTimeoutMs);
@@ -189,6 +230,7 @@ Task<Result<HandoverReport>> HistoryHandover::offer_part(HandoverRequest request
     if (unsent != 0 && !node.journal_waits() && !node.is_full())
       co_return HandoverReport{.rest = std::move(request), .unsent_blocks = unsent};
   }
+  const auto again = request;
   auto offers = host_.history().offer(host_.node().self(), &request.next, env_.wall_ns());
   if (!offers) co_return pass(std::move(offers));
   const auto is_kept = co_await offer_to_all(&request.heirs, &*offers, /*is_last=*/false);
@@ -196,6 +238,16 @@ Task<Result<HandoverReport>> HistoryHandover::offer_part(HandoverRequest request
   if (request.next == 0) (void)co_await offer_to_all(&request.heirs, &none, /*is_last=*/true);
   std::vector<bool> lacks_blocks(offers->size());
   if (!request.moves_blocks && !request.heirs.empty()) lacks_blocks = co_await count_blocks(&request.heirs, &*offers);
+  std::vector<fs::PastVersion> lacking;
+  for (std::size_t i = 0; i < offers->size(); ++i) {
+    if (is_kept[i] && lacks_blocks[i]) lacking.push_back((*offers)[i].record);
+  }
+  if (!lacking.empty()) {
+    auto fetching = have_fetched(&request.heirs, std::move(lacking));
+    const auto left = co_await fetching;
+    if (left != 0) co_return HandoverReport{.rest = again, .unsent_blocks = left};
+    lacks_blocks = co_await count_blocks(&request.heirs, &*offers);  // the last ones may have come meanwhile
+  }
   HandoverReport out{.rest = std::move(request), .total = host_.history().table().sums().versions};
   for (const auto& heir : out.rest.heirs) out.heirs.push_back(host_.node().name_of(heir.node));
   for (std::size_t i = 0; i < offers->size(); ++i) {

@@ -13,6 +13,9 @@
 // Threading: the thread of the host.
 #pragma once
 
+#include <deque>
+#include <set>
+
 #include "daemon/base/history_handover.h"
 #include "daemon/host/copies/file_paths.h"
 #include "daemon/host/host.h"
@@ -33,6 +36,16 @@ struct AdoptResponse {
 };
 struct AdoptCall : PackedCall<AdoptRequest, AdoptResponse> {
   static constexpr const char* kName = "adopt-history";
+};
+
+struct FetchesLeft {
+  std::uint64_t versions = 0;
+  static auto fields(auto& v) { return std::tie(v.versions); }
+};
+/// Has a roaming heir fetch the blocks of these versions, since no comparison brings it blocks that only a history
+/// needs. It tries each once, in the background.
+struct FetchPastCall : PackedCall<std::vector<fs::PastVersion>, FetchesLeft> {
+  static constexpr const char* kName = "fetch-history";
 };
 
 /// Passes a request on to its HandoverRequest::giver.
@@ -60,6 +73,10 @@ class HistoryHandover : public Service {
   std::vector<Heir> find_heirs() const;
   /// Returns for each offer whether this host has a block of it that all heirs lack.
   Task<std::vector<bool>> count_blocks(const std::vector<Heir>* heirs, const Offers* offers);
+  /// Has the roaming heirs fetch these versions. Returns how many they still have to.
+  Task<std::uint64_t> have_fetched(const std::vector<Heir>* heirs, std::vector<fs::PastVersion> records);
+  FetchesLeft fetch(const std::vector<fs::PastVersion>& records);
+  Task<Unit> fetch_all();
   Task<Result<HandoverReport>> hand_over(HandoverRequest request);
   Task<Result<HandoverReport>> offer_part(HandoverRequest request);
 
@@ -67,6 +84,8 @@ class HistoryHandover : public Service {
   fs::Env& env_;
   const FilePaths paths_;
   std::int64_t adopts_until_ms_ = 0, lends_from_ms_ = 0;
+  std::set<BlockTree> asked_for_;   // in this adoption
+  std::deque<BlockTree> to_fetch_;  // the first one is under way
 };
 
 }  // namespace kinfs::daemon
