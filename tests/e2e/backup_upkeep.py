@@ -95,11 +95,13 @@ class Refill(backup.Backups):
         self.old.must("sh", "-ec", f"""cd {SHARED}; mkdir -p code/build; echo shared >code/build/old
             kinfs local --name build code; kinfs local --name '*.cache' code; kinfs local photos/thumbnails
             echo own >photos/thumbnails/one; kinfs per-host code/.env; echo secret >code/.env
+            echo shared >code/settings; kinfs per-host code/settings; echo other >plan.+laptop-abcd.txt
             kinfs volume create music --files; mkdir /srv/music; kinfs mount music /srv/music
             echo tune >/srv/music/song""")
         password = self.move_the_disk()
         self.restore(b"wrong\n", REFUSED, "another password")
-        self.restore(b" " + password.strip() + b"\r\n", DONE, f"home is back in {SHARED}", "mount --keep music")
+        self.restore(b" " + password.strip() + b"\r\n", DONE, f"home is back in {SHARED}", "mount --keep music",
+                     "were siblings", "plan.+laptop-abcd.txt")
         self.assertEqual(described(self.on(self.new, "")), described(self.on(self.old, "")))
         self.assertEqual(self.rules(self.new), self.rules(self.old))
         self.assertEqual(self.new.must("findmnt", "-rnt", "fuse.kinfs", "-o", "TARGET").split(), [SHARED])

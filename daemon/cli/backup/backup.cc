@@ -103,6 +103,7 @@ Result<void> BackupRun::create_repository(const Restic& restic, const Error& abs
   if (!made) return made;
   has_made_ = true;
   fmt::print("Made the repository {}.\n", printable(record_.repository));
+  (void)std::fflush(stdout);
   if (record_.good_ms == 0) return {};
   // That backup has gone with the earlier repository.
   record_ = {.host = record_.host,

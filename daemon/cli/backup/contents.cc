@@ -41,20 +41,25 @@ Result<OpenPath> made_folder(const std::string& path) {
   return make_folders(path, 0700).and_then([&path] { return OpenPath::folder(path); });
 }
 
-Result<void> prepare_folder(const std::filesystem::path& path, const settle::Folder& rules) {
-  if (rules.is_top()) {
-    return made_folder(path.parent_path()).and_then([&path](const OpenPath& parent) {
-      return set_local_rule(parent, path, {path.filename()}, /*holds=*/true);
-    });
-  }
-  if (rules.file_rules().empty()) return {};
-  auto folder = made_folder(path);
-  auto about = folder.and_then(description_of);
-  if (!about) return pass(std::move(about));
-  std::map<std::uint64_t, std::vector<std::string>> by_host;
-  for (const auto& one : rules.file_rules()) by_host[one.host() == 0 ? 0 : about->own_host()].push_back(one.pattern());
-  for (const auto& [host, patterns] : by_host) {
-    if (auto done = change_file_rules(*folder, patterns, host, /*hold=*/true); !done) return done;
+/// Sets or withdraws a rule of this host for each of the own files.
+Result<void> single_out_own_files(const BackupContents::Volume& volume, const std::string& top, bool hold) {
+  std::map<std::string, std::vector<std::string>> by_folder;
+  for (const std::filesystem::path file : volume.own_files)
+    by_folder[file.parent_path()].push_back(pattern_for_file(file.filename()));
+  for (auto& [below, patterns] : by_folder) {
+    if (patterns.size() > fs::LocalRules::kMostPatterns / 2) patterns.assign(1, "/*");
+    auto folder = made_folder(top + below);
+    auto about = folder.and_then(description_of);
+    if (!about) return pass(std::move(about));
+    // The host may have had the same rule, which then stays.
+    const auto had = std::ranges::find(volume.folders, below == "/" ? "" : below, &BackupContents::Folder::path);
+    const auto rules =
+        hold || had == volume.folders.end() ? settle::Folder() : rules_in(*had).value_or(settle::Folder());
+    for (const auto& one : rules.file_rules()) {
+      if (one.host() != 0) std::erase(patterns, one.pattern());
+    }
+    if (patterns.empty()) continue;
+    if (auto done = change_file_rules(*folder, patterns, about->own_host(), hold); !done) return done;
   }
   return {};
 }
@@ -66,6 +71,11 @@ Result<void> finish_folder(const std::string& path, const settle::Folder& rules)
   if (!about) return pass(std::move(about));
   for (const auto& rule : rules.rules()) {
     if (auto done = set_local_rule(*folder, path, {rule.name(), rule.at_any_depth()}, true); !done) return done;
+  }
+  std::map<std::uint64_t, std::vector<std::string>> of_files;  // by host
+  for (const auto& one : rules.file_rules()) of_files[one.host() == 0 ? 0 : about->own_host()].push_back(one.pattern());
+  for (const auto& [host, patterns] : of_files) {
+    if (auto done = change_file_rules(*folder, patterns, host, /*hold=*/true); !done) return done;
   }
   std::vector<std::string> own;
   own.reserve(static_cast<std::size_t>(rules.host_patterns_size()));
@@ -94,7 +104,10 @@ BackupContents BackupContents::of(const std::vector<std::string>& tops, const st
     std::error_code ignored;
     out.has_names |= !std::filesystem::is_empty(top, ignored);
     const int code = visit_shared_folders(OpenPath::folder(top), [&](const OpenPath& folder) {
-      return description_of(folder).map([&](const settle::Folder& about) {
+      return full_description_of(folder).map([&](const settle::Folder& about) {
+        for (const auto& file : about.own_files()) {
+          if (file.is_own()) volume.own_files.push_back(folder.path_of(file.name()).substr(top.size()));
+        }
         auto rules = own_rules_in(about).SerializeAsString();
         if (!rules.empty()) volume.folders.push_back({folder.path().substr(top.size()), std::move(rules)});
       });
@@ -127,10 +140,16 @@ std::vector<std::string> BackupContents::clashes() const {
 
 Result<void> prepare_volume(const BackupContents::Volume& volume, const std::string& top) {
   for (const auto& folder : volume.folders) {
-    auto done = rules_in(folder).and_then([&](const auto& rules) { return prepare_folder(top + folder.path, rules); });
+    const std::filesystem::path path = top + folder.path;
+    auto rules = rules_in(folder);
+    if (!rules) return pass(std::move(rules));
+    if (!rules->is_top()) continue;
+    auto done = made_folder(path.parent_path()).and_then([&path](const OpenPath& parent) {
+      return set_local_rule(parent, path, {path.filename()}, /*holds=*/true);
+    });
     if (!done) return done;
   }
-  return {};
+  return single_out_own_files(volume, top, /*hold=*/true);
 }
 
 Result<void> finish_volume(const BackupContents::Volume& volume, const std::string& top) {
@@ -138,7 +157,7 @@ Result<void> finish_volume(const BackupContents::Volume& volume, const std::stri
     auto done = rules_in(folder).and_then([&](const auto& rules) { return finish_folder(top + folder.path, rules); });
     if (!done) return done;
   }
-  return {};
+  return single_out_own_files(volume, top, /*hold=*/false);
 }
 
 }  // namespace kinfs::daemon

@@ -26,8 +26,10 @@ struct BackupContents {
     std::string name;
     std::string path;             // in the backup
     std::vector<Folder> folders;  // each before those below it
-    static auto fields(auto& v) { return std::tie(v.name, v.path, v.folders); }
-    bool operator==(const Volume&) const = default;
+    std::vector<std::string> own_files = {};  // the paths of those that the host had for itself
+    static auto fields(auto& v) { return std::tie(v.name, v.path, v.folders, v.own_files); }
+    /// Compares only the rules. Programs may make and remove own files all the time.
+    bool operator==(const Volume& other) const { return name == other.name && folders == other.folders; }
   };
   std::vector<Volume> volumes;
   bool has_names = false;  // some volume is not empty
@@ -47,10 +49,10 @@ struct BackupContents {
   std::vector<std::string> clashes() const;
 };
 
-/// Makes the local folders of `volume` in its mount `top`, and sets the rules for the files of single hosts. Call it
-/// before the files come. The rules of the host that made the backup become those of this one.
+/// Sets rules for exactly the local folders and the own files of `volume`, in its mount `top`. Call it before the files
+/// come. All that was the own of the host that made the backup becomes that of this one.
 Result<void> prepare_volume(const BackupContents::Volume& volume, const std::string& top);
-/// Sets the rules for new local folders. Call it last, or they would take in folders that were shared.
+/// Sets all other rules. Call it last, or they would take in folders and files that were shared.
 Result<void> finish_volume(const BackupContents::Volume& volume, const std::string& top);
 
 }  // namespace kinfs::daemon

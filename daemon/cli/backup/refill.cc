@@ -22,6 +22,7 @@
 #include "daemon/cli/kv/volumes.h"
 #include "daemon/cli/local/ignored_files.h"
 #include "daemon/cli/tree/file_copy.h"
+#include "fs/merge/siblings.h"
 #include "storage/base/whole_file.h"
 
 namespace kinfs::daemon {
@@ -73,7 +74,7 @@ class Refill {
   Result<void> check_may_begin() const;
   Result<void> mount_volumes(PassingMounts& mounts) const;
   Result<void> remove_obstacles(const Restic& restic) const;
-  void print_next_steps() const;
+  void print_next_steps(const Restic& restic) const;
   Result<void> for_each_volume(Result<void> (*step)(const BackupContents::Volume&, const std::string&)) const;
 
   const BackupOptions& options_;
@@ -212,7 +213,12 @@ Result<void> Refill::for_each_volume(Result<void> (*step)(const BackupContents::
   return {};
 }
 
-void Refill::print_next_steps() const {
+void Refill::print_next_steps(const Restic& restic) const {
+  std::vector<std::string> siblings;
+  (void)restic.list(backup_.id, [&siblings](const std::string& path) {
+    if (fs::parse_sibling_name(path.substr(path.rfind('/') + 1))) siblings.push_back(path);
+  });
+  print_paths("These were siblings, and are plain files now; choose among their versions with mv and rm", siblings);
   const auto mounted = mounted_volumes(socket_);
   const auto command = kinfs_command(socket_);
   for (const auto& volume : contents_.volumes) {
@@ -229,7 +235,9 @@ void Refill::print_next_steps() const {
     fmt::print("{} also had the share {}. Create it, and restore it from its own repository; see kinfs-backup(7).\n",
                printable(backup_.host), printable(share));
   }
-  fmt::print("To go on with backups, run: {} backup --daily {}\n", command, pasteable(shown_repository(repository_)));
+  fmt::print(
+      "To go on with backups, run: {} backup --daily {}{}\n", command, pasteable(shown_repository(repository_)),
+      options_.password_file.empty() ? "" : " --password-file " + pasteable(absolute_path(options_.password_file)));
 }
 
 Result<void> Refill::run() {
@@ -254,7 +262,7 @@ Result<void> Refill::run() {
              .and_then([&] { return mounts.end(socket_); })
              .and_then([&] { return files_.note_unfinished(""); });
   if (!done) return fail(done.error().code, done.error().text + "\nkinfs: the same command continues the restore");
-  print_next_steps();
+  print_next_steps(*restic);
   return {};
 }
 

@@ -18,6 +18,11 @@ Stage saving_stage(const Json& line) {
   return {"saving", {.left = std::max(total - done, 0.0), .total = total, .moved = done}};
 }
 
+std::string without_fraction(std::string time) {
+  const auto dot = std::min(time.find('.'), time.size());
+  return time.erase(dot, time.find_first_of("Z+-", dot) - dot);
+}
+
 }  // namespace
 
 Result<Restic> Restic::find(Environment environment, bool is_unattended) {
@@ -128,9 +133,9 @@ Result<std::vector<Restic::Listed>> Restic::snapshots() const {
   std::vector<Listed> out;
   const auto take = [&out](const Json& all) {
     for (const auto& one : all.is_array() ? all : Json::array()) {
-      out.push_back({one.value("id", ""), one.value("hostname", ""),
-                     one.value("time", "").substr(0, sizeof "YYYY-MM-DDThh:mm" - 1), one.value("tree", ""),
-                     one.value("paths", std::vector<std::string>()), one.value("tags", std::vector<std::string>())});
+      out.push_back({one.value("id", ""), one.value("hostname", ""), without_fraction(one.value("time", "")),
+                     one.value("tree", ""), one.value("paths", std::vector<std::string>()),
+                     one.value("tags", std::vector<std::string>())});
     }
     std::ranges::reverse(out);
   };

@@ -38,12 +38,6 @@ void say_that_files_are_shared() {
       "is away follow when it returns.\n");
 }
 
-std::string pattern_for_file(const std::string& name) {
-  auto out = pattern_for(name);
-  if (out.ends_with('/')) out.pop_back();
-  return out;
-}
-
 Result<void> check_can_be_own(const OpenPath& folder, const std::string& name) {
   const auto shown = printable(folder.path_of(name));
   if (("/" + folder.path() + "/").find("/.git/") != std::string::npos)
@@ -167,6 +161,12 @@ Result<void> print_own_files(const OpenPath& folder, bool json) {
 }
 
 }  // namespace
+
+std::string pattern_for_file(const std::string& name) {
+  auto out = pattern_for(name);
+  if (out.ends_with('/')) out.pop_back();
+  return out;
+}
 
 Result<void> change_file_rules(const OpenPath& folder, const std::vector<std::string>& patterns, std::uint64_t host,
                                bool hold) {

@@ -21,6 +21,8 @@ struct PerHostOptions {
 /// Returns the exit code.
 int per_host(const PerHostOptions& options);
 
+/// Returns the pattern of a rule for just that name in its folder.
+std::string pattern_for_file(const std::string& name);
 /// Sets or withdraws file rules of `host`; 0 stands for all hosts.
 Result<void> change_file_rules(const OpenPath& folder, const std::vector<std::string>& patterns, std::uint64_t host,
                                bool hold);
