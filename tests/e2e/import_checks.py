@@ -127,8 +127,8 @@ class Owners(Moving):
         server, laptop = self.server, self.laptop
         self.give(server, SHARED, 1000)
         self.give(laptop, SHARED, 1001, "own")
-        self.init(server, *INIT[2:])
-        command = self.joining("--roaming")
+        self.init(server, *INIT[2:], "--keep-numbers")  # this machine may have logins with these numbers
+        command = self.joining("--roaming", "--keep-numbers")
         self.says(laptop.run(*command), ATTENTION, "./ belongs to user 1001", "uidmap=1000:1001")
         self.give(laptop, SHARED, 1001)
         said = self.says(laptop.run(*command), REFUSED, "passwords belongs to user 1001", "is as it was")
@@ -138,7 +138,7 @@ class Owners(Moving):
             laptop.must("sh", "-ec", f"kinfs umount {SHARED}; mount.kinfs home {SHARED} -o {options}")
             self.assertEqual([os.stat(self.on(laptop, name))[4:6] for name in ("passwords", "own")], [owner] * 2)
         self.give(self.desktop, SHARED, 1002)
-        self.says(self.desktop.run(*self.joining("--roaming", "--cluster-owners")), DONE)
+        self.says(self.desktop.run(*self.joining("--roaming", "--keep-numbers", "--cluster-owners")), DONE)
         self.assertEqual(os.stat(self.on(self.desktop, "passwords")).st_uid, 1000)
 
     def test_a_user_is_mapped_if_the_cluster_has_one_owner(self):

@@ -24,7 +24,7 @@ OVERDUE = """mkdir {units}/{name}.timer.d; printf '[Timer]\\nRandomizedDelaySec=
 touch -d '3 days ago' {stamps}/stamp-{name}.timer"""
 # Keeps a database and a log open, and adds a number to each until it is told to end.
 WRITER = ("""(n=0; until [ -e /run/enough ]; do n=$((n + 1)); echo $n >&3; echo "insert into t values($n) returning n;"
-sleep 1; done 3>>log | sqlite3 db; cd /; touch /run/ended)""")
+sleep 1; done 3>>log | sqlite3 db || true; cd /; touch /run/ended)""")
 SYSTEM = {"units": "/etc/systemd/system", "stamps": "/var/lib/systemd/timers"}
 
 
