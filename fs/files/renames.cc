@@ -109,6 +109,8 @@ Task<Result<Unit>> Renames::rename(Ends ends, RenameFlags flags, Caller caller) 
       co_return fail(Errc::kNotFound, name + " is no longer there");
     }
     if (ends.to.at != target->at) continue;
+    // A program may have opened the file while this call waited, and left a put for its present name.
+    if (ends.from.file && ends.from.file->draft().offered() != nullptr && ends.from.file != source->file) continue;
     // A new file keeps the row that it was made in. Each put over that fails once another host has written there.
     const auto newest = ends.to.file && ends.to.file->created() ? shared_.rows.known(ends.to.at) : nullptr;
     if (newest) ends.to.row = newest;

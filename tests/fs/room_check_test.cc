@@ -62,5 +62,26 @@ TEST_F(FullDisk, TheDaemonIsAskedOnceASecond) {
   EXPECT_EQ(cluster.calls.usages, before + 1);
 }
 
+TEST_F(Hosts, ARenameTakesAlongASaveThatWasRefusedWhileItWaited) {
+  MUST(a.write("book", "first"));
+  later();
+  const RowId from{root_directory(), "book"}, to{root_directory(), "album"};
+  auto lock = cluster.wait(a.fs.shared().rows.lock(to));
+  bool is_renamed = false;
+  spawn(a.fs.rename(kRootNode, from.name, kRootNode, to.name, {}, a.caller),
+        [&](const Result<Unit>& done) { is_renamed = done.has_value(); });
+  cluster.run();
+  const auto file = a.open("book", {.write = true}).value();
+  MUST(a.write_at(file, 0, "later"));
+  cluster.fail_puts(Errc::kNoSpace, 1);
+  EXPECT_FALSE(a.flush(file));
+  lock = {};
+  cluster.run();
+  EXPECT_TRUE(is_renamed);
+  MUST(a.close(file));
+  agree({"album"});
+  everywhere("album", "later");
+}
+
 }  // namespace
 }  // namespace kinfs::fs::test
