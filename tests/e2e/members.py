@@ -71,7 +71,8 @@ class Members(People):
 
         self.does(self.server, "writer", "rm photos/*; echo new > kept")
         self.does(self.laptop, "editor", "rm beside; kinfs sync")
-        notice, = wait_until(lambda: self.notices(self.laptop, "editor")[-1:], 20, "a colleague is alarmed")
+        notice, = wait_until(lambda: [one for one in self.notices(self.laptop, "editor") if one.startswith("server ")],
+                             20, "a colleague is alarmed")
         self.assertIn(f"server removed 120 files in {SHARED}/photos ", notice)
         self.does(self.laptop, "editor", notice.split("`")[1])
         self.assertEqual(len(os.listdir(self.on(self.laptop, "photos"))), 120)

@@ -2,6 +2,7 @@
 import os
 import signal
 import threading
+import time
 
 import lab as e2e
 from hosts import SHARED
@@ -41,9 +42,21 @@ class Sleeping(Joining):
     def is_held(self, program: str) -> bool:
         return any(b"tracing stop" in read(f"/proc/{pid}/status") for pid in self.host.pids(program))
 
+    def prepare_for_sleep_beside_stopped_mount(self) -> None:
+        """The mount goes on a second after the hook has begun, so a caller is sure to be waiting then."""
+        def wake() -> None:
+            wait_until(lambda: os.path.exists(self.host.path("/run/kinfs-sleep")), 10, "the hook has begun")
+            time.sleep(1)  # tidy: allow sleep, a slow call
+            self.host.signal(signal.SIGCONT, "mount.kinfs")
+        waker = threading.Thread(target=wake)
+        waker.start()
+        self.addCleanup(waker.join)
+        self.host.must(HOOK, "pre", "suspend")
+
     def test_only_the_users_of_the_mount_are_held(self) -> None:
         for _ in range(3):
-            self.host.must(HOOK, "pre", "suspend")
+            self.host.signal(signal.SIGSTOP, "mount.kinfs")
+            self.prepare_for_sleep_beside_stopped_mount()
             before = self.looks()
             self.assertEqual([self.is_held(name) for name in ("sleep", "tail", "mount.kinfs", "kinfsd")],
                              [True, False, False, False])
@@ -61,10 +74,7 @@ class Sleeping(Joining):
         self.host.signal(signal.SIGSTOP, "mount.kinfs")
         write(self.host.path("/srv/go"), "\n")
         wait_until(lambda: self.host.pids("cat"), 5, "the reader runs")
-        waker = threading.Timer(2, self.host.signal, (signal.SIGCONT, "mount.kinfs"))
-        waker.start()
-        self.addCleanup(waker.join)
-        self.host.must(HOOK, "pre", "suspend")
+        self.prepare_for_sleep_beside_stopped_mount()
         self.assertTrue(self.is_held("cat"))
 
     def test_the_programs_go_on_if_the_holder_is_killed(self) -> None:

@@ -234,8 +234,10 @@ Result<ProcessId> start_program(const std::vector<std::string>& argv, const std:
   auto child = spawn(argv, {.has_own_session = true}, log, "/");
   if (!child) return pass(std::move(child));
   auto process = process_of(*child);
-  if (!process) return fail(Errc::kInternal, fmt::format("{} ended at once; see {}", argv[0], log_file));
-  return *process;
+  if (process) return *process;
+  constexpr std::size_t kLastLines = 12;
+  return fail(Errc::kInternal,
+              fmt::format("{} ended at once; see {}\n{}", argv[0], log_file, tail_of(log_file, kLastLines)));
 }
 
 std::string absolute_path(const std::string& path) {

@@ -24,6 +24,8 @@ constexpr const char* kSleepMark = "/run/kinfs-sleep";  // exists while programs
 // The steady clock stands still during the sleep.
 constexpr std::chrono::milliseconds kCalmBeforeSleep{200}, kMostBeforeSleep{5000}, kMostHold{60'000};
 constexpr int kHoldPauseMs = 5;
+constexpr int kCalmLooks =
+    20;  // a program with nothing open shows only while it waits, and a busy machine looks rarely
 
 /// Returns the entries of `folder` whose names are numbers.
 std::vector<std::filesystem::path> numbered_in(const std::filesystem::path& folder) {
@@ -94,9 +96,12 @@ class CallerHold {
 void hold_until_awake(const CallerHold& hold, Descriptor ready) {
   const auto now = std::chrono::steady_clock::now;
   const auto began = now();
+  int calm_looks = 0;
   for (auto busy = began; is_there(kSleepMark) && now() < began + kMostHold; detail::pause_ms(kHoldPauseMs)) {
-    if (!hold.hold_all()) busy = now();
-    if (now() >= std::min(busy + kCalmBeforeSleep, began + kMostBeforeSleep)) ready = Descriptor();
+    calm_looks = hold.hold_all() ? calm_looks + 1 : 0;
+    if (calm_looks == 0) busy = now();
+    const bool is_calm = calm_looks >= kCalmLooks && now() >= busy + kCalmBeforeSleep;
+    if (is_calm || now() >= began + kMostBeforeSleep) ready = Descriptor();
   }
 }
 
