@@ -24,8 +24,8 @@ struct BackupContents {
   };
   struct Volume {
     std::string name;
-    std::string path;             // in the backup
-    std::vector<Folder> folders;  // each before those below it
+    std::string path;                         // in the backup
+    std::vector<Folder> folders;              // each before those below it
     std::vector<std::string> own_files = {};  // the paths of those that the host had for itself
     static auto fields(auto& v) { return std::tie(v.name, v.path, v.folders, v.own_files); }
     /// Compares only the rules. Programs may make and remove own files all the time.
