@@ -103,11 +103,9 @@ Task<Result<Unit>> UnreadVersions::put_back(RowId at, Gone gone, EventId read) {
     const std::vector dots(1, marker->dot);
     // Another host may have made a file over the marker already, which must not count as an edit of this version.
     Step step{.undone = {facts_of(*marker).self}, .placed = Hlc{marker->hlc.value + 1}};
-    // Neither must a sibling that the removal has chosen in its place (fs/merge/choice.h). After a move that sibling
-    // discards nothing, but another host may choose it too, by a removal.
+    // Neither must a sibling that the removal has chosen in its place (fs/merge/choice.h).
     for (const auto& one : (*row)->view.names) {
-      const bool came_with_marker = one.version.event.client == marker->event.client && one.version.hlc > marker->hlc;
-      if ((came_with_marker || one.facts.descends_from(unread.facts.self)) && !one.facts.recent.empty())
+      if (one.facts.descends_from(unread.facts.self) && !one.facts.recent.empty())
         step.undone.push_back(one.facts.recent.front());
     }
     auto version = rows.version(*row, dots, &unread, entry, step);
