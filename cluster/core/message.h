@@ -474,12 +474,17 @@ struct CheckOpeningsReply {
   bool has_checked_all = false;        // also the openings that the question does not name
 };
 
+/// Comes before a reply that waits for the disk, under the id of its question (network/receipts.h).
+struct Receipt {
+  std::uint32_t waited_ms = 0;  // since the question was read
+};
+
 using Body = std::variant<Ping, Pong, Gossip, ReadRow, ReadRowReply, ReadPage, ReadPageReply, WriteRows, WriteRowsReply,
                           WriteBlock, WriteBlockReply, ReadBlock, ReadBlockReply, Forward, ForwardReply, Refusal,
                           ComparePartitions, ComparePartitionsReply, CompareItems, CompareItemsReply, SyncBlocks,
                           SyncBlocksReply, HandOver, SyncStore, SyncStoreReply, Reap, ListTrees, ListTreesReply,
                           Reclaim, ListNeeds, ListNeedsReply, LockCall, LockVote, AskLease, LeaseGrant, CheckOpenings,
-                          CheckOpeningsReply>;
+                          CheckOpeningsReply, Receipt>;
 
 // The reply to each kind of question (calls.h). These are only declared.
 ReadRowReply reply_to(const ReadRow&);
@@ -515,7 +520,7 @@ inline bool is_answer(const Body& body) {
   if (const auto* gossip = std::get_if<Gossip>(&body)) return gossip->reply;
   return is_one_of<Pong, ReadRowReply, ReadPageReply, WriteRowsReply, WriteBlockReply, ReadBlockReply, ForwardReply,
                    Refusal, ComparePartitionsReply, CompareItemsReply, SyncBlocksReply, SyncStoreReply, ListTreesReply,
-                   ListNeedsReply, LockVote, LeaseGrant, CheckOpeningsReply>(body);
+                   ListNeedsReply, LockVote, LeaseGrant, CheckOpeningsReply, Receipt>(body);
 }
 
 /// A row that keeps users from the rows of a message (guard_rows.h).

@@ -227,6 +227,7 @@ void Node::tick(Time now) {
   node.lender.tick();
   node.reads.tick();
   node.net.calls.tick();
+  node.net.receipts.tick();
   node.puts.tick();
   node.blocks.tick();
   node.lock_voter.tick();

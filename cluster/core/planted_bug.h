@@ -179,6 +179,11 @@ enum class PlantedBug : std::uint32_t {
   kSkipRecall,            // a host serves its programs while another one has the write lease
   kForgetWriteLease,      // it does so after a start
   kGiveBackEarly,         // the holder gives the write lease back before the other owners have its puts
+  kSendNoReceipts,        // a host with a slow disk says nothing until it has synced
+  kPassBeforeBlocks,      // a small file passes a large one without its own blocks
+  kForgetShrunk,          // a file that has lost its content passes a large one
+  kPassInUnits,           // so do the files of repositories and databases
+  kStopHorizon,           // a horizon stays where it was at the last save
   // The simulator's mounts have these (tests/sim/mount_bugs.h).
   kDropSiblings,    // a put discards all versions that its mount knows
   kLoseMoved,       // a save under the old name of a moved file discards that file

@@ -535,6 +535,7 @@ struct BodyWriter {
     out->mutable_lease_grant()->set_has_writes(in.has_writes);
     if (in.sum) out->mutable_lease_grant()->set_sum(Bytes(bytes_view(*in.sum)));
   }
+  void operator()(wire::NodeHeader* out, const Receipt& in) { out->set_receipt_waited_ms(in.waited_ms); }
   void operator()(wire::NodeHeader* out, const CheckOpenings& in) {
     auto* check = out->mutable_check_openings();
     for (const auto& opening : in.openings) put_opening(check->add_openings(), opening);

@@ -92,6 +92,8 @@ class NodeDecoder : public ClientDecoder {
                         in.ask_lease().recalls()};
       case wire::NodeHeader::kLeaseGrant:
         return LeaseGrant{in.lease_grant().term(), known(in.lease_grant().sum()), in.lease_grant().has_writes()};
+      case wire::NodeHeader::kReceiptWaitedMs:
+        return Receipt{in.receipt_waited_ms()};
       case wire::NodeHeader::kCheckOpenings:
         return check_openings(*in.mutable_check_openings());
       case wire::NodeHeader::kCheckOpeningsReply:

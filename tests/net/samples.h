@@ -157,6 +157,8 @@ inline void add_lease_and_carrier_samples(std::vector<Body>& bodies) {
   bodies.push_back(AskLease{{NodeId{1}, NodeId{2}}, true, true});
   bodies.push_back(AskLease{.recalls = true});
   bodies.push_back(LeaseGrant{7});
+  bodies.push_back(Receipt{0});
+  bodies.push_back(Receipt{525});
   bodies.push_back(LeaseGrant{1ull << 60, Digest128{1, 2, 3}, true});
   bodies.push_back(CompareItemsReply{.superseded = {1, 4}});
   bodies.push_back(CheckOpenings{{{"folder", {ClientId{5}, 6, 7}}}});
@@ -366,6 +368,7 @@ struct Dump {
   std::string operator()(const GuardRow& v) const { return all(v.key, v.row, v.tag, v.is_news); }
   std::string operator()(const GuardNote& v) const { return all(v.rows, v.assumed_run, v.taken, v.run, v.early); }
   std::string operator()(const AskLease& v) const { return all(v.circle, v.with_sum, v.wants_writes, v.recalls); }
+  std::string operator()(const Receipt& v) const { return all(v.waited_ms); }
   std::string operator()(const LeaseGrant& v) const {
     return all(v.term, v.sum ? Bytes(bytes_view(*v.sum)) : Bytes(), v.has_writes);
   }

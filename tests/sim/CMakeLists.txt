@@ -196,6 +196,7 @@ random_runs(leases --leases SEEDS 1..50 MORE_SEEDS 51..100 SEARCH 1..2000
             MORE_BUGS relay-before-holders skip-comparison keep-term)
 random_runs(alone --alone SEEDS 1..60 MORE_SEEDS 61..300 SEARCH 1..1000
             BUGS forget-queue read-past-queue skip-recall forget-write-lease give-back-early MORE_BUGS flush-at-once)
+random_runs(slow_disk --slow-disk SEEDS 1..30 MORE_SEEDS 31..200)
 random_runs(mutex --mutex SEEDS 1..50 MORE_SEEDS 51..100 SEARCH 1..1000 MORE_BUGS contest-without-vote)
 random_runs(nat --nat SEEDS 1..20 MORE_SEEDS 21..100 SEARCH 1..200
             BUGS change-awaits-laptops laptops-own refill-from-all laptops-fill-each-other alarm-after-boot

@@ -112,6 +112,7 @@ struct Describe {
   std::string operator()(const cluster::AskLease& v) const {
     return fmt::format("asks {} hosts for a lease{}", v.circle.size(), v.with_sum ? " and the sum" : "");
   }
+  std::string operator()(const cluster::Receipt& v) const { return fmt::format("receipt after {} ms", v.waited_ms); }
   std::string operator()(const cluster::LeaseGrant& v) const { return fmt::format("lease of term {}", v.term); }
   std::string operator()(const cluster::LockVote& v) const {
     return fmt::format("{}{}", v.obstacle ? "objects" : "consents", v.remembers ? "" : ", after a restart");

@@ -6,6 +6,12 @@ namespace kinfs::sim {
 
 void Enemy::run_until(std::int64_t end_us) {
   end_us_ = end_us;
+  if (world_.has_slow_disk()) {
+    const auto host = any_host();
+    const auto sync_ms = world_.between(100, world_.chance() < 0.5 ? 1500 : 5000);
+    world_.trace(fmt::format("each sync of host{} takes {} ms", host + 1, sync_ms));
+    world_.slow_disk(host, sync_ms * 1000);
+  }
   next();
 }
 

@@ -202,6 +202,11 @@ const std::map<std::string, PlantedBug> kBugs{
     {"skip-recall", PlantedBug::kSkipRecall},
     {"forget-write-lease", PlantedBug::kForgetWriteLease},
     {"give-back-early", PlantedBug::kGiveBackEarly},
+    {"send-no-receipts", PlantedBug::kSendNoReceipts},
+    {"pass-before-blocks", PlantedBug::kPassBeforeBlocks},
+    {"forget-shrunk", PlantedBug::kForgetShrunk},
+    {"pass-in-units", PlantedBug::kPassInUnits},
+    {"stop-horizon", PlantedBug::kStopHorizon},
     {"leave-own-files", PlantedBug::kLeaveOwnFiles},
     {"mix-own-files", kMixOwnFiles},
     {"take-own-files", kTakeOwnFiles},
@@ -449,6 +454,7 @@ void add_kinds_of_runs(CLI::App& app, RunOptions& options) {
   app.add_flag("--nat", options.nat, "one server, and laptops that reach only it; one is away")->excludes(files);
   app.add_option("--hosts", options.hosts, "so many in each run; roaming ones also meet away from the others")
       ->check(CLI::Range(2, 64));
+  app.add_flag("--slow-disk", options.slow_disk, "by itself or with --all: the syncs of one host take up to 5 s");
   app.add_flag("--no-leases", options.no_leases, "hosts read by quorum in each run, not in a third of them");
 }
 

@@ -422,6 +422,7 @@ RunResult run_mixed(RunOptions options) {
   const Mix mix(options.seed);
   auto w = world_with_mounts(options, mix[Mix::kJoins] ? 4 : 3);
   w.keeps_history = true;
+  w.has_slow_disk = options.has_slow_disk();
   w.joins = mix[Mix::kJoins];
   w.leases = mix[Mix::kLeases] && !options.no_leases;
   w.roaming = mix[Mix::kRoaming] ? 1 : 0;

@@ -65,7 +65,9 @@ void World::Process::send(const cluster::Message& message) {
 }
 
 void World::Process::sync(std::uint64_t token) {
-  if (survives()) later(world_.between(200, 4000), [this, token] { host_.synced({token}, disk_.sync()); });
+  if (!survives()) return;
+  later(world_.hosts_[index_].sync_us + world_.between(200, 4000),
+        [this, token] { host_.synced({token}, disk_.sync()); });
 }
 
 Result<std::shared_ptr<cluster::PutQueue>> World::Process::make_queue(ClientId owner) {

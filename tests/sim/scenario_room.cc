@@ -19,6 +19,17 @@ Result<void> check_spared(World& world, std::size_t host, std::int64_t ms) {
   return fail(Errc::kInvalid, fmt::format("{} blocks were sent, and {} lists of blocks asked for", blocks, lists));
 }
 
+Result<void> check_asleep(World& world, std::int64_t ms) {
+  std::optional<std::size_t> writer;
+  const auto began_us = world.now_us();
+  auto before = std::exchange(world.on_save, [&](std::size_t host, const Batch& /*batch*/) { writer = host; });
+  world.run_until([&] { return writer.has_value(); }, ms * 1000);
+  world.on_save = std::move(before);
+  if (!writer) return {};
+  return fail(Errc::kInvalid,
+              fmt::format("host {} writes after {} ms", *writer + 1, (world.now_us() - began_us) / 1000));
+}
+
 Result<void> check_settling(World& world, bool settles) {
   const auto is_settled = [&] {
     for (std::size_t host = 0; host < world.hosts(); ++host) {
@@ -42,6 +53,8 @@ std::optional<Result<void>> step_of_room(World& world, const std::vector<std::st
   const auto is = [&](const char* what, std::size_t count) { return words[0] == what && words.size() == count; };
   const auto host = [&](std::size_t at) { return std::stoul(words[at]) - 1; };
   if (is("disk", 4)) return world.leave_free(host(1), std::stoull(words[3]) << 20), Result<void>();
+  if (is("syncs", 4)) return world.slow_disk(host(1), std::stol(words[3]) * 1000), Result<void>();
+  if (is("asleep", 3)) return check_asleep(world, std::stol(words[2]));
   if (is("spared", 4)) return check_spared(world, host(1), std::stol(words[3]));
   if (is("members", 2) || is("members", 3)) return check_settling(world, words.back() == "settled");
   if (is("obstacle", 5)) return check_obstacle(world, host(2), host(4));

@@ -1,6 +1,8 @@
-// The steps of a scenario with disks that take rows, but no blocks. A HOST is a number.
+// The steps of a scenario with disks that are slow, that sleep, or that take rows but no blocks. A HOST is a number.
 //
 //   disk HOST has MIB                   other programs leave so much of it free; blocks need more than 128
+//   syncs HOST take MS                  from now on
+//   asleep for MS                       waits; no host writes to its disk
 //   spared HOST for MS                  waits; no block is sent to that host, and hosts compare no single blocks
 //   block-hints on HOST for HOST are N
 //   members change | members are settled    after 90 seconds at most

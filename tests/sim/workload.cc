@@ -566,6 +566,7 @@ static WorldOptions world_of_seed(const RunOptions& options) {
   if (w.compare_interval_ms != 0 && !w.disk_faults && chance() < 0.5) w.reclaim_after_ms = kReclaimAfterMs;
   if (options.hosts > cluster::kMostKeepers) w.reclaim_after_ms = 0;  // there, only files may have blocks
 
+  w.has_slow_disk = options.has_slow_disk();
   w.exclusive = chance() < 0.4;
   if (chance() < 0.5) w.rule = kLatestRule;
   if (chance() < 0.3) {

@@ -32,6 +32,8 @@ struct RunOptions {
   std::size_t hosts = 0;   // see with_hosts(); 0: as the kind of run chooses
   bool no_leases = false;  // hosts take no read leases; else they do in two of three runs
   bool roaming = false;    // with files: some hosts roam; else they do in two of five runs
+  bool slow_disk = false;  // one host has a slow disk; else it has in one of seven runs without files, or with all
+  bool has_slow_disk() const { return slow_disk || seed % 7 == 0; }
   bool takes_leases() const { return !no_leases && seed % 3 != 0; }
 };
 

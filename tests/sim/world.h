@@ -67,6 +67,7 @@ struct WorldOptions {
   bool has_files = false;                   // hosts run their services
   bool keeps_history = false;               // else the history finds no room on the disks
   bool trace = false;
+  bool has_slow_disk = false;  // from the first fault on, the syncs of one host take up to five seconds
   bool has_replays = false;  // machines use their numbers twice; else the report of a fork is a false alarm
 };
 
@@ -219,6 +220,8 @@ class World {
   /// As Node::catch_up, for the time `since_us`. Returns whether no host is left.
   bool catch_up(std::size_t host, std::int64_t since_us);
   void pause(std::size_t host, bool paused);
+  /// Each sync of that disk takes so much longer. It outlasts calm() and a new disk.
+  void slow_disk(std::size_t host, std::int64_t sync_us) { hosts_[host].sync_us = sync_us; }
   /// Such a disk refuses all writes, rows too.
   void fill_disk(std::size_t host, bool full);
   /// Gives the disk a size, of which other programs take `other_bytes`. Blocks take the rest, and rows take no space.
@@ -234,6 +237,7 @@ class World {
   }
   bool disk_faults() const { return options_.disk_faults; }
   bool some_are_exclusive() const { return options_.exclusive; }
+  bool has_slow_disk() const { return options_.has_slow_disk; }
   bool bit_flips() const { return options_.bit_flips; }
   /// In a row or block that it owns, if it has any.
   void flip_a_bit(std::size_t host);
@@ -324,6 +328,7 @@ class World {
     bool full = false;
     std::int64_t full_until_us = -1;
     std::uint64_t disk_bytes = 0, other_bytes = 0;  // see set_disk()
+    std::int64_t sync_us = 0;                       // see slow_disk()
     std::int64_t wall_offset_ms = 0;
     std::int64_t backed_up_us = 0;
     std::int64_t drift_percent = 0;

@@ -408,7 +408,7 @@ std::uint64_t Membership::save(bool tells) {
   effects_.on_save_failure(origin, [this, origin](const Error& error) { save_failed(origin, error); });
   effects_.save(origin, {.meta = disk_.dots.with_members(this, known_now.layouts(), std::move(members))});
   effects_.after_sync(origin, [this, change, tells, number = ++begun_, known_now = std::move(known_now)] {
-    saving_ = false;
+    if (number == begun_) saving_ = false;  // or tick() would begin one save after the other on a slow disk
     saved_ = std::max(saved_, number);
     on_disk_.merge(known_now, {});
     if (making_ && making_->id == change) return made();

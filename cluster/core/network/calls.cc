@@ -2,6 +2,8 @@
 
 #include <algorithm>
 
+#include "cluster/core/network/receipts.h"
+
 namespace kinfs::cluster {
 namespace {
 
@@ -77,9 +79,18 @@ void Calls::deliver(Message& answer) {
   if (it == calls_.end()) return;
   auto& call = it->second;
   if (call.is_reply(answer.body)) return end(key, {.message = &answer});
+  if (const auto* receipt = std::get_if<Receipt>(&answer.body)) return take_receipt(key, call, *receipt);
   auto* refusal = std::get_if<Refusal>(&answer.body);
   if (refusal == nullptr || call.state == State::kEnded || call.terms.again_ms != 0) return;
   if (!goes_whole(key, call, refusal->error)) end(key, {.error = std::move(refusal->error)});
+}
+
+void Calls::take_receipt(Key key, Call& call, const Receipt& receipt) const {
+  if (call.state == State::kEnded || call.terms.wait_ms) return;
+  const auto now_ms = run_.now.mono_ms;
+  call.deadline_ms = std::max(call.deadline_ms, now_ms + Receipts::pause_ms(receipt.waited_ms) + wait_ms(key, call));
+  if (const auto tell = std::exchange(call.terms.on_receipt, nullptr))
+    tell(std::max<std::int64_t>(0, now_ms - call.began_ms - receipt.waited_ms));
 }
 
 /// Returns whether the refusal concerns the patches alone. The network may deliver it twice.

@@ -47,7 +47,8 @@ struct Response : Outcome {
 struct CallTerms {
   std::uint64_t id = 0;      // 0: a new one. One id may go to several peers; to the same peer, it replaces the call.
   std::uint64_t origin = 0;  // of the Send; 0: the id
-  std::optional<std::int64_t> wait_ms = {};  // none: Ring::patience_ms(), which may grow unless `hears_late`
+  /// None: Ring::patience_ms(), which receipts extend (receipts.h), and which may grow unless `hears_late`.
+  std::optional<std::int64_t> wait_ms = {};
   std::int64_t least_wait_ms = 0;            // a lower limit for that patience
   std::optional<std::int64_t> ttl_ms = {};   // of the message; none: as long as the wait
   std::optional<LayoutId> layout = {};       // none: the latest
@@ -60,6 +61,8 @@ struct CallTerms {
   /// them; nullopt: the refusal stands. The asker has counted only the patches, so a far peer gets one such block at a
   /// time.
   std::function<std::optional<Body>()> whole = {};
+  /// Runs at the first receipt, if one comes. It gets the round trip without the wait at the peer.
+  std::function<void(std::int64_t took_ms)> on_receipt = {};
 };
 
 /// The calls of one operation that have not ended. Destroying or replacing it cancels all of its calls.
@@ -97,7 +100,7 @@ class Calls : Uses<Run, const Ring, Effects> {
   }
   /// Syncs this node's disk, as a call to this node. Its outcome has no message.
   void sync_here(OpenCalls& open, std::int64_t wait_ms, Receiver receiver);
-  /// Takes a reply or a Refusal.
+  /// Takes a reply, a Refusal or a Receipt.
   void deliver(Message& answer);
   /// Ends or repeats the calls that are due, and asks for a tick at the next such time.
   void tick();
@@ -120,6 +123,7 @@ class Calls : Uses<Run, const Ring, Effects> {
   void send(Key key, Call& call, std::uint64_t origin, Body question);
   std::int64_t wait_ms(Key key, const Call& call) const;
   void start_waiting(Key key, Call& call) const;
+  void take_receipt(Key key, Call& call, const Receipt& receipt) const;
   bool goes_whole(Key key, Call& call, const Error& refusal);
   void send_whole(Key key, Call& call);
   std::int64_t deadline_ms(Key key, const Call& call) const;

@@ -2,6 +2,7 @@
 #pragma once
 
 #include "cluster/core/network/block_sender.h"
+#include "cluster/core/network/receipts.h"
 
 namespace kinfs::cluster {
 
@@ -14,10 +15,12 @@ class Network : public Sender {
   Network(Run& run, Ring& ring, const OwnDisk& disk, const Backlog& backlog, GuardRows& guards, Effects& effects)
       : Sender({run, ring, disk, guards, effects}),
         calls({run, ring, effects}, *this),
-        block_sender({run, ring, disk, backlog}, calls) {}
+        block_sender({run, ring, disk, backlog}, calls),
+        receipts({run, ring}, *this) {}
 
   Calls calls;
   BlockSender block_sender;
+  Receipts receipts;
 };
 
 }  // namespace kinfs::cluster

@@ -41,7 +41,7 @@ class Window {
   /// Each call must be followed by one of ended(), with the same size.
   void sent(std::size_t bytes) { under_way_ += bytes; }
   void ended(std::size_t bytes) { under_way_ -= bytes; }
-  /// A message was answered `took_ms` after it was sent. Call it before ended().
+  /// A message got its receipt or its answer `took_ms` after it was sent. Call it before ended().
   void answered(std::size_t bytes, std::int64_t took_ms) {
     const auto delay_ms = rules_.goes_by_extra_delay ? extra_ms(took_ms) : took_ms;
     const bool is_used = !rules_.goes_by_extra_delay || 2 * under_way_ >= bytes_;

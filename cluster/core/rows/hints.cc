@@ -6,8 +6,9 @@ namespace kinfs::cluster {
 namespace {
 constexpr std::size_t kRowsPerBatch = 64;
 constexpr std::size_t kRowBytesPerBatch = 256 << 10;
-constexpr std::size_t kBlocksUnderWay = 16;
-constexpr std::size_t kBlockBytesUnderWay = 2 << 20;  // then no further one is sent
+constexpr std::size_t kBlocksUnderWay = 64;  // with those that wait for the owner's disk
+constexpr std::size_t kBlocksPerTick = 16;
+constexpr std::size_t kBlockBytesUnderWay = 2 << 20;  // on the line; then no further one is sent
 constexpr std::int64_t kRetryMs = 500;
 constexpr int kMostInVain = 4;  // then the pause has doubled that often
 constexpr std::int64_t kIdleMs = 100;  // between two looks at an empty queue
@@ -169,17 +170,17 @@ bool HintReplay::send_blocks(NodeId target, Queue& queue) {
   };
   // A hint that asks no host ends at once, and leaves the window open. So the looks are limited too.
   std::size_t looks = 0;
-  while (is_open() && looks < kBlocksUnderWay) {
-    const auto page = disk_.store.block_hints(target, queue.blocks_after, kBlocksUnderWay - queue.blocks_under_way);
+  while (is_open() && looks < kBlocksPerTick) {
+    const auto page = disk_.store.block_hints(target, queue.blocks_after, kBlocksPerTick - looks);
     if (!page || page->empty()) break;
     for (const auto& hint : *page) {
-      if (!is_open() || looks == kBlocksUnderWay) break;
+      if (!is_open() || looks == kBlocksPerTick) break;
       ++looks;
       queue.blocks_after = hint.sequence;
       send_block(target, queue, hint);
     }
   }
-  return queue.blocks_under_way > 0 || looks == kBlocksUnderWay || net_.block_sender.is_busy();
+  return queue.blocks_under_way > 0 || looks == kBlocksPerTick || net_.block_sender.is_busy();
 }
 
 void HintReplay::send_block(NodeId target, Queue& queue, const BlockHint& hint) {
@@ -218,12 +219,20 @@ void HintReplay::send_block(NodeId target, Queue& queue, const BlockHint& hint) 
     auto write = *block;
     write.sync = sync;
     write.hint_for = op.hint_for(node);
-    net_.block_sender.send(op.pending, node, std::move(write), {.id = id, .outlasts_suspicion = true},
+    CallTerms terms{.id = id, .outlasts_suspicion = true};
+    if (node == op.way) terms.on_receipt = [this, id](std::int64_t took_ms) { leave_line(under_way_.at(id), took_ms); };
+    net_.block_sender.send(op.pending, node, std::move(write), std::move(terms),
                            std::bind_front(&HintReplay::answered, this, id));
   }
   ++queue.blocks_under_way;
   queue.window.sent(op.bytes);
   begin(id, std::move(op));
+}
+
+void HintReplay::leave_line(UnderWay& op, std::int64_t took_ms) {
+  auto& window = queues_[op.target].window;
+  if (!op.gone && op.way == op.target) window.answered(op.bytes, took_ms);
+  window.ended(std::exchange(op.bytes, 0));
 }
 
 void HintReplay::begin(std::uint64_t id, UnderWay op) {
@@ -271,8 +280,7 @@ void HintReplay::finish(std::uint64_t id) {
   });
   if (op.block) {
     --queue.blocks_under_way;
-    if (!op.gone && op.way == op.target) queue.window.answered(op.bytes, run_.now.mono_ms - op.sent_ms);
-    queue.window.ended(op.bytes);
+    leave_line(op, run_.now.mono_ms - op.sent_ms);
     if (held(op, op.block->first)) {
       batch.drop_block_hints.push_back(std::move(op.block->second));
       op.block.reset();

@@ -44,7 +44,7 @@ class HintReplay : Uses<Run, const Ring, const OwnDisk, Backlog, Effects, Networ
     // Either rows or a block, with their partitions.
     std::vector<std::pair<std::uint16_t, Hint>> rows;
     std::optional<std::pair<std::uint16_t, BlockHint>> block;
-    std::size_t bytes = 0;        // of the block
+    std::size_t bytes = 0;  // of the block, while it is on the line
     std::vector<NodeId> to;
     OpenCalls pending;
     std::vector<NodeId> holders;  // this node, and those that have confirmed
@@ -77,6 +77,8 @@ class HintReplay : Uses<Run, const Ring, const OwnDisk, Backlog, Effects, Networ
   /// Fills the window. Returns false when no block is under way, and this pass has no more to send.
   bool send_blocks(NodeId target, Queue& queue);
   void send_block(NodeId target, Queue& queue, const BlockHint& hint);
+  /// Takes the block off the window. A second call changes nothing.
+  void leave_line(UnderWay& op, std::int64_t took_ms);
   void begin(std::uint64_t id, UnderWay op);
   /// Adds the other owners of `partition` to op.to, where W owners may not have the state yet.
   void ask_owners(UnderWay& op, std::uint16_t partition);

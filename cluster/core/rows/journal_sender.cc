@@ -188,8 +188,10 @@ void JournalSender::send_block(const BlockHint& hint) {
   block->age_ms = disk_.age_of(hint.key);
   block->carry = carrier_.has_value();
   const auto bytes = block->payload()->size();
-  auto& sent = blocks_[hint.sequence] = {hint};
-  net_.block_sender.send(sent.call, *gate_, std::move(*block), terms(),
+  auto& sent = blocks_[hint.sequence] = {.hint = hint, .bytes_on_line = bytes};
+  auto with_receipt = terms();
+  with_receipt.on_receipt = std::bind_front(&JournalSender::leave_line, this, hint.sequence);
+  net_.block_sender.send(sent.call, *gate_, std::move(*block), std::move(with_receipt),
                          std::bind_front(&JournalSender::block_answered, this, hint, bytes));
   window_.sent(bytes);
 }
@@ -449,10 +451,16 @@ void JournalSender::rows_answered(const std::vector<Hint>& hints, const std::vec
   save_drops();
 }
 
+void JournalSender::leave_line(std::uint64_t block, std::optional<std::int64_t> took_ms) {
+  const auto bytes = std::exchange(blocks_.at(block).bytes_on_line, 0);
+  if (took_ms) window_.answered(bytes, *took_ms);
+  window_.ended(bytes);
+}
+
 void JournalSender::block_answered(const BlockHint& hint, std::size_t bytes, const Outcome& got) {
+  leave_line(hint.sequence, got ? std::optional(got.took_ms) : std::nullopt);
   blocks_.erase(hint.sequence);
   if (got) {
-    window_.answered(bytes, got.took_ms);
     if (remembered_) remembered_->awaited.erase(hint.key);
     if (!notes_.left.empty()) passing_after_ = 0;  // its file may pass now
     if (drops_.empty()) drop_by_ms_ = run_.now.mono_ms + kGatherMs;
@@ -467,7 +475,6 @@ void JournalSender::block_answered(const BlockHint& hint, std::size_t bytes, con
     if (got.error->code == Errc::kNoSpace) next_offer_ms_ = run_.now.mono_ms + kOfferAgainMs;
     not_delivered(got);
   }
-  window_.ended(bytes);
 }
 
 void JournalSender::delivered() {

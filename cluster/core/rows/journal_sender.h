@@ -81,6 +81,7 @@ class JournalSender : public Uses<Run, const Ring, const OwnDisk, Backlog, Effec
   struct SentBlock {
     BlockHint hint;
     OpenCalls call;  // empty: the carrier lacks the block that it was offered, which waits to be sent
+    std::size_t bytes_on_line = 0;
   };
   /// The entries of one put.
   struct Put {
@@ -144,6 +145,8 @@ class JournalSender : public Uses<Run, const Ring, const OwnDisk, Backlog, Effec
   /// `writes`: the index of each hint's write in the message.
   void rows_answered(const std::vector<Hint>& hints, const std::vector<std::uint32_t>& writes,
                      const Response<WriteRowsReply>& got);
+  /// Takes the block off the window. `took_ms` is nullopt if the block has not arrived.
+  void leave_line(std::uint64_t block, std::optional<std::int64_t> took_ms);
   void block_answered(const BlockHint& hint, std::size_t bytes, const Outcome& got);
   void delivered();
   /// Entries whose drop the disk refuses are sent again.

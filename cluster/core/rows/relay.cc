@@ -24,6 +24,7 @@ void Relay::take(const Message& message, HandOver part) {
   taken.withheld = std::move(*withheld);
   taken.writes = std::move(part.writes);
   taken.runs = runs_;
+  taken.receipts = net_.receipts.begin(message.from, message.id);
   parts_.emplace(id, std::move(taken));
   go_on(id);
 }

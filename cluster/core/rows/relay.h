@@ -29,6 +29,7 @@ class Relay : Uses<Run, const Ring, OwnDisk, Backlog, Effects, Network> {
  private:
   struct Part {
     ReturnTo to;
+    Receipts::Token receipts;
     std::vector<RowsOfKey> writes;
     std::vector<std::uint32_t> withheld;  // see WriteRowsReply
     std::size_t begin = 0, end = 0;  // of the present step

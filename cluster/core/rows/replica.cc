@@ -286,9 +286,10 @@ void Replica::sync_store(const Message& message) {
 
 void Replica::confirm(std::uint64_t origin, ReturnTo to, bool sync, Body body) {
   if (!sync || run_.bug(PlantedBug::kConfirmBeforeSync)) return reply(origin, to, std::move(body));
-  effects_.after_sync(
-      origin, [this, origin, to, body = std::move(body)] { reply(origin, to, body); },
-      run_.now.mono_ms + ring_.patience_ms(to.node));
+  auto then = [this, origin, to, body = std::move(body), receipts = net_.receipts.begin(to.node, to.id)] {
+    reply(origin, to, body);
+  };
+  effects_.after_sync(origin, std::move(then), run_.now.mono_ms + ring_.patience_ms(to.node));
 }
 
 void Replica::reply(std::uint64_t origin, ReturnTo to, Body body, const Body* asked) {

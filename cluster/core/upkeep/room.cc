@@ -350,8 +350,7 @@ void Room::ask_owners(std::deque<EvictedSpan>& spans, std::size_t most) {
     most -= question.blocks.hashes.size();
     auto& asked = questions_.emplace_back(std::move(question));
     for (const auto owner : owners) {
-      const CallTerms terms{.wait_ms = std::max<std::int64_t>(kOwnersSyncMs, ring_.patience_ms(owner)),
-                            .ttl_ms = ring_.patience_ms(owner)};
+      const CallTerms terms{.least_wait_ms = kOwnersSyncMs, .ttl_ms = ring_.patience_ms(owner)};
       net_.calls.ask(asked.pending, owner, SyncBlocks{.blocks = asked.blocks, .checks = true}, terms,
                      [&asked](const auto& got) {
                        if (got) (got->all ? asked.have : asked.lack).push_back(got.from);
