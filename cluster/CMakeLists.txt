@@ -54,7 +54,8 @@ add_library(kinfs_cluster STATIC
             net/call_table.cc net/eager_wait.cc net/elsewhere.cc net/socket_client.cc net/socket_client_io.cc
             net/awake_clock.cc net/pause_watch.cc
             net/lane.cc net/lane_cipher.cc net/lanes.cc net/dialler.cc net/interfaces.cc
-            net/shared_port.cc net/disk_question.cc)
+            net/shared_port.cc net/disk_question.cc net/pacing.cc)
+set_source_files_properties(net/pacing.cc PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)  # it has the kernel's tcp_info
 target_link_libraries(kinfs_cluster PUBLIC kinfs_queue PRIVATE zmq crypto spdlog::spdlog fmt::fmt Threads::Threads
                       nlohmann_json::nlohmann_json)
 

@@ -57,6 +57,8 @@ class Lanes {
   void tick();
   /// Whether a lane has stalled within the last second. The peer's other connection is then in doubt too.
   bool has_just_stalled() const;
+  /// Returns the socket of the lane to the peer; -1 if there is none.
+  int outgoing_descriptor() const { return outgoing_ ? outgoing_->descriptor() : -1; }
   /// Closes both lanes, and takes back an offer.
   void close();
 

@@ -175,9 +175,11 @@ std::string ZmqPart::source() {
   return host.find(':') == std::string::npos ? host : "[" + host + "]";
 }
 
+int ZmqPart::tcp_descriptor() { return zmq_msg_get(in(message_).handle(), ZMQ_SRCFD); }
+
 /// A ROUTER has no call for this. ZeroMQ finds the connection shut down, and closes the descriptor itself.
 void ZmqPart::end_connection() {
-  const int descriptor = zmq_msg_get(in(message_).handle(), ZMQ_SRCFD);
+  const int descriptor = tcp_descriptor();
   const char* sender = zmq_msg_gets(in(message_).handle(), "Peer-Address");
   sockaddr_storage other{};
   socklen_t size = sizeof other;

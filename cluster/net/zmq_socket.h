@@ -37,6 +37,8 @@ class ZmqPart {
   const char* user_id();
   /// The numeric host at the other end of the connection, as number_of() in names.h writes it; empty if unknown.
   std::string source();
+  /// The descriptor that the TCP connection had when this part was received; -1 if unknown. It stays ZeroMQ's.
+  int tcp_descriptor();
   /// Closes the TCP connection on which this part was received. Call it at most once for a connection: its descriptor
   /// may be another connection's by then, and only the address of the other end tells them apart.
   void end_connection();

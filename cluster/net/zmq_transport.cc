@@ -14,6 +14,7 @@
 #include "cluster/net/answer_routes.h"
 #include "cluster/net/dialler.h"
 #include "cluster/net/lanes.h"
+#include "cluster/net/pacing.h"
 #include "cluster/net/pause_watch.h"
 #include "cluster/net/refusal_log.h"
 #include "cluster/net/remote_clients.h"
@@ -27,6 +28,8 @@ constexpr std::size_t kQueueBytes = 32 << 20;  // per peer
 constexpr int kMessagesPerTurn = 128;          // then others have their turn,
 constexpr std::int64_t kTurnUs = 5000;         // and after as long: one may ask for a megabyte
 constexpr std::int64_t kPurgeMs = 100;
+constexpr std::size_t kPacedBytes = 16 << 10;  // after such a message, the connections are paced for kPacedMs
+constexpr std::int64_t kPacedMs = 10'000;
 
 /// The prefix before the id of a client's host, or of a guest's key.
 constexpr std::array<std::string_view, kVisitorKinds> kPrefixes = {"client of ", "guest "};
@@ -75,6 +78,8 @@ struct ZmqTransport::Impl {
     std::unique_ptr<Dialler> dialler;
     std::string source;  // see Ends
     Bytes route;  // of the connection that it made, when it last sent on one; empty: none
+    PacedSocket route_socket;
+    std::int64_t paced_until_ms = 0;
     AnswerRoutes answers;
     std::deque<Queued> queue;
     std::size_t queued_bytes = 0;
@@ -150,6 +155,7 @@ struct ZmqTransport::Impl {
   bool write_on_route(Bytes& route, const Queued& item, const HopBytes& hop);
   void drop_front(Peer& peer);
   void purge(Peer& peer);
+  void pace(Peer& peer) const;
   void report_too_large(const Message& message, std::size_t bytes);
 };
 
@@ -245,6 +251,7 @@ Result<void> ZmqTransport::Impl::watch() {
     on_router();  // before the lines: who sends here is not looked for there
     for (auto& [id, peer] : peers) {
       purge(peer);
+      pace(peer);
       if (peer.lanes) peer.lanes->tick();
       peer.dialler->tick(!peer.queue.empty(), peer.lanes && peer.lanes->has_just_stalled());
       look_at_line(peer);
@@ -352,7 +359,10 @@ bool ZmqTransport::Impl::receive_one() {
     accept_visitor(*proven.visitor, route, header, std::move(*payload), proven.id);
   } else {
     const auto peer = peers.find(proven.id);
-    if (peer != peers.end() && peer->second.route != route) peer->second.source = message.header.source();
+    if (peer != peers.end() && peer->second.route != route) {
+      peer->second.source = message.header.source();
+      peer->second.route_socket = PacedSocket(message.header.tcp_descriptor());
+    }
     accept(route, header, std::move(*payload), proven.id);
   }
   return true;
@@ -558,6 +568,7 @@ bool ZmqTransport::Impl::write(Peer& peer, Queued& item, std::int64_t now_ms) {
   bool is_sent = !item.route.empty() && write_on_route(item.route, item, hop);
   if (item.route.empty()) is_sent = write_to_peer(peer, item, hop);
   if (!is_sent) return false;
+  if (item.size() >= kPacedBytes) peer.paced_until_ms = now_ms + kPacedMs;
   ++counters.sent;
   counters.bytes_sent += item.size() + kHopBytes;
   return true;
@@ -595,6 +606,15 @@ void ZmqTransport::Impl::purge(Peer& peer) {
     peer.queued_bytes -= item.size();
     return true;
   });
+}
+
+void ZmqTransport::Impl::pace(Peer& peer) const {
+  const auto now_ms = EventLoop::mono_ms();
+  if (now_ms >= peer.paced_until_ms || !config.yields_to) return;
+  const bool yields = config.yields_to(peer.member.node);
+  peer.route_socket.pace(yields, now_ms);
+  PacedSocket(peer.dialler->carrier().tcp_descriptor()).pace(yields, now_ms);
+  if (peer.lanes) PacedSocket(peer.lanes->outgoing_descriptor()).pace(yields, now_ms);
 }
 
 // --- The interface ---

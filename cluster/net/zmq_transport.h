@@ -41,6 +41,8 @@ struct TransportConfig {
   NodeId self{};
   std::string listen;  // tcp://ADDRESS:PORT
   KeyPair keys;
+  /// Whether the connections to that peer give way to other programs (pacing.h). If it is empty, none does.
+  std::function<bool(NodeId)> yields_to = {};
 };
 
 struct TransportCounters {

@@ -211,10 +211,10 @@ Result<void> Daemon::Impl::open_all() {
     host_log->heard(m.from, EventLoop::mono_ms());
     host->receive(std::move(m));
   };
-  line.emplace(config.data_dir, Line::Ends{[this](const cluster::Message& m) { transport->send(m); }, receive,
-                                           [this](NodeId peer) { return node->roams(self) || node->roams(peer); },
+  const auto is_far = [this](NodeId peer) { return node->roams(self) || node->roams(peer); };
+  line.emplace(config.data_dir, Line::Ends{[this](const cluster::Message& m) { transport->send(m); }, receive, is_far,
                                            [this] { node->wake(machine_time()); }});
-  auto dialled = cluster::ZmqTransport::open(loop, {self, config.listen, *keys}, *members,
+  auto dialled = cluster::ZmqTransport::open(loop, {self, config.listen, *keys, is_far}, *members,
                                              [this](cluster::Message m) { line->receive(std::move(m)); });
   if (!dialled) return pass(std::move(dialled));
   transport = std::move(*dialled);

@@ -1,7 +1,8 @@
 # Bytes and sockets: the codec, the event loop, the Unix socket between client and daemon, ZeroMQ between nodes.
 add_executable(net_test codec_test.cc event_loop_test.cc frame_stream_test.cc socket_test.cc socket_order_test.cc
                eager_wait_test.cc names_test.cc guest_test.cc zmq_socket_test.cc transport_test.cc
-               remote_clients_test.cc awake_clock_test.cc pause_watch_test.cc lanes_test.cc put_queue_test.cc)
+               remote_clients_test.cc awake_clock_test.cc pause_watch_test.cc lanes_test.cc put_queue_test.cc
+               pacing_test.cc)
 target_link_libraries(net_test PRIVATE kinfs_cluster fmt::fmt GTest::gtest_main Threads::Threads)
 gtest_discover_tests(net_test TEST_PREFIX net. PROPERTIES TIMEOUT 60 PROCESSORS 4)
 if(CMAKE_SYSTEM_PROCESSOR STREQUAL x86_64)
