@@ -64,9 +64,9 @@ void RocksHints::count_hints() {
   }
 }
 
-bool RocksHints::has_hint(HintKind kind, NodeId target, ByteView key) const {
+Result<std::uint64_t> RocksHints::hint_sequence(HintKind kind, NodeId target, ByteView key) const {
   Changes none;
-  return sequence_of(hint_index_key(kind, target, key), none).value_or(1) != 0;
+  return sequence_of(hint_index_key(kind, target, key), none);
 }
 
 std::uint64_t RocksHints::hint_count(NodeId target) const {

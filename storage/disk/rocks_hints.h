@@ -32,7 +32,7 @@ class RocksHints {
   }
 
   /// See Reader for these six.
-  bool has_hint(HintKind kind, NodeId target, ByteView key) const;
+  Result<std::uint64_t> hint_sequence(HintKind kind, NodeId target, ByteView key) const;
   Result<std::vector<Hint>> hints(NodeId target, std::uint64_t after, std::size_t limit) const;
   Result<std::vector<BlockHint>> block_hints(NodeId target, std::uint64_t after, std::size_t limit) const;
   std::uint64_t hint_count(NodeId target) const;

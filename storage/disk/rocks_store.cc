@@ -64,10 +64,10 @@ class Rocks : public Store {
     return hints_->block_hints(target, after, limit);
   }
   bool has_hint(NodeId target, const RowKey& key) const override {
-    return hints_->has_hint(HintKind::kRow, target, row_key_bytes(key));
+    return hints_->hint_sequence(HintKind::kRow, target, row_key_bytes(key)).value_or(1) != 0;
   }
-  bool has_hint(NodeId target, const BlockKey& key) const override {
-    return hints_->has_hint(HintKind::kBlock, target, block_key_bytes(key));
+  Result<std::uint64_t> hint_sequence(NodeId target, const BlockKey& key) const override {
+    return hints_->hint_sequence(HintKind::kBlock, target, block_key_bytes(key));
   }
   std::uint64_t hint_count(NodeId target) const override { return hints_->hint_count(target); }
   std::vector<NodeId> hint_targets() const override { return hints_->hint_targets(); }

@@ -45,7 +45,9 @@ class Reader {
   virtual std::uint64_t hint_count(NodeId target) const = 0;
   /// Whether `target` has a hint for that row or block. True if that cannot be read.
   virtual bool has_hint(NodeId target, const RowKey& key) const = 0;
-  virtual bool has_hint(NodeId target, const BlockKey& key) const = 0;
+  bool has_hint(NodeId target, const BlockKey& key) const { return hint_sequence(target, key).value_or(1) != 0; }
+  /// Returns the sequence of that hint; 0 if there is none.
+  virtual Result<std::uint64_t> hint_sequence(NodeId target, const BlockKey& key) const = 0;
   /// Returns the targets that have hints, ascending.
   virtual std::vector<NodeId> hint_targets() const = 0;
   /// Returns the greatest sequence of any stored hint, 0 if there is none. Called only at the start.

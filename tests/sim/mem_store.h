@@ -32,9 +32,11 @@ class MemStore : public Store {
     const std::lock_guard lock(mutex_);
     return hints_.by_key.contains({target, key});
   }
-  bool has_hint(NodeId target, const BlockKey& key) const override {
+  using Reader::has_hint;
+  Result<std::uint64_t> hint_sequence(NodeId target, const BlockKey& key) const override {
     const std::lock_guard lock(mutex_);
-    return block_hints_.by_key.contains({target, key});
+    const auto found = block_hints_.by_key.find({target, key});
+    return found == block_hints_.by_key.end() ? 0 : found->second;
   }
   std::uint64_t hint_count(NodeId target) const override;
   std::vector<NodeId> hint_targets() const override;

@@ -58,7 +58,9 @@ class World::Process : private daemon::Platform, private Store {
     return disk_.block_hints(target, after, limit);
   }
   bool has_hint(NodeId target, const RowKey& key) const override { return disk_.has_hint(target, key); }
-  bool has_hint(NodeId target, const BlockKey& key) const override { return disk_.has_hint(target, key); }
+  Result<std::uint64_t> hint_sequence(NodeId target, const BlockKey& key) const override {
+    return disk_.hint_sequence(target, key);
+  }
   std::uint64_t hint_count(NodeId target) const override { return disk_.hint_count(target); }
   std::vector<NodeId> hint_targets() const override { return disk_.hint_targets(); }
   Result<std::uint64_t> last_hint_sequence() const override { return disk_.last_hint_sequence(); }

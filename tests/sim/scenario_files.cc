@@ -141,6 +141,11 @@ Result<void> ScenarioFiles::step(std::size_t host, const std::vector<std::string
   if (is("write", 6))
     return run(
         at.mount.save_sparse(words[3], std::stoul(words[4]), words[5] == "spans" ? kSpanBytes : BlockTree::kLeafBytes));
+  if (is("holds", 6)) {
+    return run_to_end(world_, at.mount.read(last->folder, last->name, kScenarioRoot)).and_then([&](const Bytes& text) {
+      return expect(4, fmt::format("{} blocks", text.size() / BlockTree::kLeafBytes + 1));
+    });
+  }
   if (is("link", 5)) {
     return run_to_end(world_, at.mount.find(fs::kRootNode, words[3], kScenarioRoot)).and_then([&](std::uint64_t node) {
       return run(at.mount.files().link(node, fs::kRootNode, words[4], kScenarioRoot));

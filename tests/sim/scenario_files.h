@@ -5,6 +5,7 @@
 //   on HOST list PATH NAME ...          the folder has just these names, sorted; "." is the top
 //   on HOST find PATH WORD ...          the file has these words, in this order, and each of them once
 //   on HOST write NAME N blocks|spans   a new file with N leaves: side by side, or each in a span of its own
+//   on HOST holds NAME N blocks         such a file has N leaves, and can be read
 //   on HOST link NAME NAME | on HOST snapshot NAME | on HOST unmount
 //   on HOST read PATH TEXT              the file has this text
 //   on HOST history DAYS                sets the limit of that host's history

@@ -10,6 +10,8 @@ namespace kinfs::cluster {
 
 /// Hints for this target name the blocks that a journal has not sent (rows/spared_blocks.h).
 inline constexpr NodeId kSpared{~1ULL};
+/// Hints for this target mark the rows of a journal that have lost most of their blocks (rows/journal_sender.h).
+inline constexpr NodeId kShrunk{~2ULL};
 
 class HintReplay;
 

@@ -38,6 +38,10 @@ class WaitingRule {
   virtual std::uint64_t stamp() const = 0;
   /// Whether the row waits while some row is stolen.
   virtual bool waits(const RowKey& key, bool is_guard_stolen) const = 0;
+  /// Whether the row belongs to a repository or a database, which other hosts must get in order. True in doubt.
+  virtual bool is_in_unit(const RowKey& key, const Row& row) = 0;
+  /// Whether the state `after` has less than half of the content of `before`.
+  virtual bool shrinks(const RowKey& key, const Row& before, const Row& after) const = 0;
   /// Returns the keys with that prefix that Batch::put_past has stored, as far as they can be read.
   virtual std::vector<Bytes> stored_keys(ByteView prefix) const = 0;
 };

@@ -111,7 +111,7 @@ Pong Heartbeat::pong(NodeId to) const {
   const bool passes_on = ring_.placement.head().roams(to) && !ring_.roams();
   out.owes_you = passes_on && !(out.full && has_other_ways(ring_, to)) ? peers_.owed() : 0;
   for (const auto target : disk_.store.hint_targets()) {
-    if (target == kWithheld || target == kSpared) continue;
+    if (target == kWithheld || target == kSpared || target == kShrunk) continue;
     // A journal that moves is no reason to worry, nor is a roaming host that is away.
     const bool counts = target == kJournal ? backlog_.journal_waits() : !ring_.placement.head().roams(target);
     if (counts) out.owes += disk_.store.hint_count(target);

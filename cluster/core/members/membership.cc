@@ -95,7 +95,9 @@ bool Membership::is_alone() const { return known() && ring_.placement.hosts().si
 
 bool Membership::has_left() const {
   // A laptop that is away gets the same from the owners, when it compares.
-  const auto can_wait = [this](NodeId target) { return target == kWithheld || history().can_go_without(target); };
+  const auto can_wait = [this](NodeId target) {
+    return target == kWithheld || target == kShrunk || history().can_go_without(target);
+  };
   return known() && !is_member() && !history().changing() && base_elsewhere_ == history().base().id &&
          std::ranges::all_of(disk_.store.hint_targets(), can_wait);
 }

@@ -126,7 +126,8 @@ bool BlockSender::is_left_to_hints(const BlockKey& key) const {
 
 void BlockSender::tick() {
   auto queued = ring_.peers.owed_to_near_hosts();
-  for (const auto target : disk_.store.hint_targets()) queued += target == kSpared ? 0 : disk_.store.hint_count(target);
+  for (const auto target : disk_.store.hint_targets())
+    queued += target == kSpared || target == kShrunk ? 0 : disk_.store.hint_count(target);
   if (queued < std::exchange(queued_, queued) && queued >= kLongQueueHints) {
     if (run_.now.mono_ms >= moves_until_ms_) moves_since_ms_ = run_.now.mono_ms;
     moves_until_ms_ = run_.now.mono_ms + (ring_.roams() ? kFarQueueMovesMs : kQueueMovesMs);

@@ -63,12 +63,12 @@ void Carrier::take(const Message& message, HandOver part) {
     if (!merged) return replica_.refuse(origin, to, merged.error());
     backlog_.begin_hints_of_put();
     for (; next < batch.rows.size(); ++next) {
-      const auto& [key, row] = batch.rows[next];
-      if (!row.has_blocks() && disk_.row(key)->has_blocks()) journal_.loses_blocks(key);
+      const auto& key = batch.rows[next].first;
       backlog_.keep_hint(batch, kJournal, key);
       if (!journal_.left().has_own_entry(key)) journal_.left().add(message.from, batch.add_hints.back());
     }
   }
+  for (const auto& [key, row] : batch.rows) journal_.note_change(key, disk_.row(key).value_or(Row()), row);
   replica_.save_rows(origin, to, /*sync=*/true, std::move(batch), nullptr);
 }
 

@@ -87,7 +87,7 @@ class HintReplay : Uses<Run, const Ring, const OwnDisk, Backlog, Effects, Networ
   /// Whether these hints are none of this class (journal.h). If this node does not roam any more, the rest of its
   /// journal goes to the owners, like hints for a host that is gone.
   bool is_journal(NodeId target) const {
-    return target == kWithheld || ((target == kJournal || target == kSpared) && ring_.roams());
+    return target == kWithheld || target == kShrunk || ((target == kJournal || target == kSpared) && ring_.roams());
   }
   /// Whether hints may go without the target's answer, since it or this host is no member any more. Then W owners must
   /// have the state. A host that has got a new key may have hints for itself.

@@ -22,10 +22,8 @@ class Journal : Uses<Run, const Ring, const OwnDisk, Backlog, Effects, Network> 
   Result<void> start();
   SparedBlocks& spared() { return spared_; }
   LeftEntries& left() { return left_; }
-  /// A write takes the blocks from that row.
-  void loses_blocks(const RowKey& key) {
-    if (ring_.roams()) notes_.replaced_large.insert(key);
-  }
+  /// A write is about to change that row. Saves a mark if the row loses most of its blocks.
+  void note_change(const RowKey& key, const Row& before, const Row& after);
   void tick();
   /// Whether nothing is under way, and nothing can be sent.
   bool idle() const;
@@ -33,6 +31,7 @@ class Journal : Uses<Run, const Ring, const OwnDisk, Backlog, Effects, Network> 
   void add_to(CatchUp& state) const;
 
  private:
+  void drop_marks();
   void release_withheld();
   void choose_carriers();
 

@@ -52,6 +52,7 @@ void JournalSender::rewind() {
   row_cursor_ = {};
   openings_.clear();
   remembered_.reset();
+  passing_.clear();
   rows_after_ = passing_after_ = 0;
 }
 
@@ -67,12 +68,18 @@ Result<std::vector<Hint>> JournalSender::unsent_rows(std::uint64_t after, std::s
 }
 
 Result<std::vector<BlockHint>> JournalSender::unsent_blocks(std::uint64_t after, std::size_t limit) const {
-  const auto is_done = [this](std::uint64_t sequence) {
-    return notes_.left.has(sequence) ||
-           std::ranges::count(drops_.drop_block_hints, sequence, &BlockHint::sequence) != 0;
-  };
+  const auto is_done = [this](std::uint64_t sequence) { return notes_.left.has(sequence) || is_confirmed(sequence); };
   return block_cursor_.next<BlockHint>(after, limit, std::bind_front(&Reader::block_hints, &disk_.store, kJournal),
                                        is_done);
+}
+
+/// The entry of such a block may still be in the store.
+bool JournalSender::is_confirmed(std::uint64_t block) const {
+  return block_cursor_.is_done(block) || std::ranges::count(drops_.drop_block_hints, block, &BlockHint::sequence) != 0;
+}
+
+bool JournalSender::is_under_way(const BlockHint& block) const {
+  return std::ranges::any_of(blocks_, [&](const auto& entry) { return entry.second.hint.key == block.key; });
 }
 
 /// Those that can be reached.
@@ -141,15 +148,21 @@ void JournalSender::send_blocks() {
   }
   if (blocks_.empty()) blocks_after_ = 0;
   if (blocks_after_ == kNoMoreBlocks) return;
+  const auto begin = [this](const BlockHint& hint) {
+    if (!is_under_way(hint)) carrier_ ? offer_block(hint) : send_block(hint);
+  };
+  while (blocks_.size() < kMostBlocks && (carrier_ || is_open())) {
+    const auto hint = passing_.take_block();
+    if (!hint) break;
+    if (disk_.store.hint_sequence(kJournal, hint->key) == hint->sequence && !is_confirmed(hint->sequence)) begin(*hint);
+  }
   const auto page = unsent_blocks(blocks_after_, kMostBlocks - blocks_.size());
   if (!page) return;
   if (page->empty() && blocks_.empty()) window_.restart();
   for (const auto& hint : *page) {
     if (!carrier_ && !is_open()) break;
-    const bool is_under_way = std::any_of(blocks_.begin(), blocks_.end(),
-                                          [&](const auto& entry) { return entry.second.hint.key == hint.key; });
     blocks_after_ = hint.sequence;
-    if (!is_under_way) carrier_ ? offer_block(hint) : send_block(hint);
+    begin(hint);
   }
 }
 
@@ -215,7 +228,7 @@ void JournalSender::send_rows() {
   if (page->empty() && openings_.empty() && !keeps_entries() && notes_.left.empty()) row_cursor_ = {};
   if (held == 0) held_since_ms_ = 0;
   if (held != 0 && held_since_ms_ == 0) held_since_ms_ = run_.now.mono_ms;
-  if (held > notes_.earlier_until && part.hints.empty() && run_.now.mono_ms - held_since_ms_ >= kMostHoldMs)
+  if (held != 0 && part.hints.empty() && run_.now.mono_ms - held_since_ms_ >= kMostHoldMs)
     take_passing(held, limit, part);
   if (held != 0 && !remembered_ && rows_after_ == 0 && page->size() < limit &&
       page->back().sequence < notes_.left.first())
@@ -312,6 +325,7 @@ void JournalSender::take_openings(std::size_t limit, Part& part) {
 /// Rows of one put have numbers without a gap (PutCoordinator::hint). So have all withheld rows of old data.
 JournalSender::Put JournalSender::read_put(const std::vector<Hint>& page, std::size_t& at) const {
   Put put{{page[at].key.volume, page[at].key.partition_key, {}}};
+  const bool has_marks = disk_.store.hint_count(kShrunk) != 0;
   bool leaves_a_version = false;
   do {
     const auto& hint = page[at++];
@@ -322,7 +336,7 @@ JournalSender::Put JournalSender::read_put(const std::vector<Hint>& page, std::s
       continue;
     }
     put.has_blocks |= row->has_blocks();
-    put.is_removal |= notes_.replaced_large.contains(hint.key);
+    put.is_removal |= has_marks && disk_.store.has_hint(kShrunk, hint.key);
     leaves_a_version |= row->is_live();
     put.write.rows.emplace_back(hint.key.sort_key, std::move(*row));
     put.hints.push_back(hint);
@@ -404,19 +418,51 @@ void JournalSender::hand_entries_to(const Part& sent) {
 }
 
 void JournalSender::take_passing(std::uint64_t held, std::size_t limit, Part& part) {
+  constexpr std::size_t kMostLooks = 8192;
+  const auto* rule = backlog_.withholding.rule();
+  const auto waiting = unsent_blocks(0, PassingFiles::kWaitingBlocks);
+  if (!waiting || (rule != nullptr && rule->stamp() == 0)) return;  // the repositories are not known yet
+  const auto most_blocks = most_passing_blocks(*waiting);
+  std::size_t looks = 0;
+  while (!is_full(part) && looks < kMostLooks) {
+    const auto put = passing_.take_put(std::bind_front(&JournalSender::is_under_way, this));
+    if (!put) break;
+    auto entries = unsent_rows(put->first - 1, put->last + 1 - put->first).value_or(std::vector<Hint>());
+    std::erase_if(entries, [&](const Hint& entry) { return entry.sequence > put->last; });  // rows have changed since
+    for (std::size_t at = 0; at < entries.size();) let_pass(read_put(entries, at), most_blocks, part, looks);
+  }
+  if (!part.hints.empty()) return;  // the page may have these rows too
   passing_after_ = std::max(passing_after_, held - 1);
-  const bool has_sent_blocks = !notes_.left.empty() && unsent_blocks(0, 1).value_or(std::vector<BlockHint>(1)).empty();
   const auto page = unsent_rows(passing_after_, limit).value_or(std::vector<Hint>());
-  for (std::size_t at = 0; at < page.size() && !is_full(part);) {
+  for (std::size_t at = 0; at < page.size() && !is_full(part) && looks < kMostLooks;) {
     auto put = read_put(page, at);
     const auto is_guard = [&](const auto& row) {
       return backlog_.withholding.guards({put.write.volume, put.write.partition_key, row.first}, row.second);
     };
     if (put.is_removal && std::ranges::any_of(put.write.rows, is_guard)) return;
-    const bool is_light = !put.has_blocks || (has_sent_blocks && !lacks_blocks(put, /*awaits_journal=*/true));
-    if (is_light && !put.is_removal) take(std::move(put), part);
+    let_pass(std::move(put), most_blocks, part, looks);
     if (part.hints.empty()) passing_after_ = page[at - 1].sequence;
   }
+}
+
+void JournalSender::let_pass(Put put, std::size_t most_blocks, Part& part, std::size_t& looks) {
+  auto* rule = run_.bug(PlantedBug::kPassInUnits) ? nullptr : backlog_.withholding.rule();
+  const auto is_in_unit = [&](const auto& row) {
+    return rule != nullptr && rule->is_in_unit({put.write.volume, put.write.partition_key, row.first}, row.second);
+  };
+  if (put.is_removal || std::ranges::any_of(put.write.rows, is_in_unit)) return;
+  std::vector<BlockHint> unsent;
+  const bool has_sent_blocks = !notes_.left.empty() && unsent_blocks(0, 1).value_or(std::vector<BlockHint>(1)).empty();
+  for (const auto& [sort_key, row] : put.write.rows) {
+    if (has_sent_blocks || run_.bug(PlantedBug::kPassBeforeBlocks)) break;
+    const auto entries = journal_entries_of(disk_.store, put.write.volume, row, looks);
+    if (!entries) return;
+    std::ranges::copy_if(*entries, std::back_inserter(unsent),
+                         [this](const BlockHint& one) { return !is_confirmed(one.sequence); });
+  }
+  if (unsent.size() > most_blocks || lacks_blocks(put, /*awaits_journal=*/unsent.empty())) return;
+  if (unsent.empty()) return take(std::move(put), part);
+  passing_.add({put.hints.front().sequence, put.hints.back().sequence}, std::move(unsent));
 }
 
 void JournalSender::rows_answered(const std::vector<Hint>& hints, const std::vector<std::uint32_t>& writes,
@@ -424,6 +470,7 @@ void JournalSender::rows_answered(const std::vector<Hint>& hints, const std::vec
   if (!got) {
     sent_guards_.clear();
     remembered_.reset();
+    passing_after_ = 0;
     if (!not_delivered(got)) return;
     // Fewer rows next time, down to one. If that one can never go, others get their turn.
     most_rows_ = std::max<std::size_t>(1, hints.size() / 8);
@@ -472,6 +519,7 @@ void JournalSender::block_answered(const BlockHint& hint, std::size_t bytes, con
         bytes > kSmallPatchBytes || std::ranges::any_of(ring_.peers.reached(), std::bind_front(&Ring::lags, &ring_));
     is_awaited || drops_.drop_block_hints.size() >= kMostBlocks ? save_drops() : run_.tick_soon();
   } else {
+    passing_.rewind();
     if (got.error->code == Errc::kNoSpace) next_offer_ms_ = run_.now.mono_ms + kOfferAgainMs;
     not_delivered(got);
   }

@@ -15,9 +15,9 @@
 // A batch waits for the end of a save (save_watch.h). While more rows are written, they gather for kGatherMs: many
 // files are written several times in a row, and go once. After a full batch, the next one waits for neither.
 //
-// A row goes after the blocks that were put before it. A *removal* is a put that leaves no version, or that takes the
-// blocks from a row. It also waits for later blocks that are slow to go: the removed data may live on in a row that has
-// changed again, and stands behind these blocks now.
+// A row goes after the blocks that were put before it. A *removal* is a put that leaves no version, or that takes
+// most blocks from a row (kShrunk). It also waits for later blocks that are slow to go: the removed data may live on in
+// a row that has changed again, and stands behind these blocks now.
 //
 // A row stands where it changed last, and the rights of a folder change with its time. So a guard (withholding.h) is
 // also sent *ahead* of its entry, before the first row that it guards. No row passes a guard.
@@ -27,9 +27,9 @@
 // they are, all together, and go in that state when the blocks of that moment have gone. The receiver gets what it
 // would have got if nothing had been written since.
 //
-// A large file must not hold up all else: after kMostHoldMs puts without blocks go first. Removals never do, or the
-// near hosts would have neither the old data nor its new form, as after `gzip` or `git gc`. Only the memory knows which
-// rows had blocks, so nothing passes a row from before this start.
+// A large file must not hold up all else: after kMostHoldMs, puts with few unsent blocks or none go first, each after
+// its own blocks (passing_files.h). Removals never do, or the near hosts would have neither the old data nor its new
+// form, as after `gzip`. Nor do the files of repositories and databases: a branch of git must follow its pack.
 #pragma once
 
 #include <cstdint>
@@ -44,6 +44,7 @@
 #include "cluster/core/rows/hint_cursor.h"
 #include "cluster/core/rows/left_entries.h"
 #include "cluster/core/rows/opening_queue.h"
+#include "cluster/core/rows/passing_files.h"
 #include "cluster/core/rows/save_watch.h"
 
 namespace kinfs::cluster {
@@ -54,8 +55,6 @@ struct JournalNotes {
   LeftEntries& left;
   /// Whether that carrier has taken the block with that number.
   std::function<bool(NodeId, std::uint64_t)> has_carried;
-  std::uint64_t earlier_until = 0;  // entries up to this one are from before this start
-  std::set<RowKey> replaced_large;  // rows that had blocks before
 };
 
 class JournalSender : public Uses<Run, const Ring, const OwnDisk, Backlog, Effects, Network> {
@@ -110,6 +109,8 @@ class JournalSender : public Uses<Run, const Ring, const OwnDisk, Backlog, Effec
   /// These return the entries that are still to be sent, as Reader::hints does.
   Result<std::vector<Hint>> unsent_rows(std::uint64_t after, std::size_t limit) const;
   Result<std::vector<BlockHint>> unsent_blocks(std::uint64_t after, std::size_t limit) const;
+  bool is_confirmed(std::uint64_t block) const;
+  bool is_under_way(const BlockHint& block) const;
   std::vector<NodeId> receivers() const;
   std::optional<NodeId> choose_gate() const;
   bool lacks_room(NodeId gate) const;
@@ -136,6 +137,8 @@ class JournalSender : public Uses<Run, const Ring, const OwnDisk, Backlog, Effec
   void hand_entries_to(const Part& sent);
   /// Adds puts from the number `held` on that may pass others. Looks at `limit` entries.
   void take_passing(std::uint64_t held, std::size_t limit, Part& part);
+  /// Adds `put` to `part` if it may pass now, or to passing_ if its blocks may. Adds its lookups to `looks`.
+  void let_pass(Put put, std::size_t most_blocks, Part& part, std::size_t& looks);
   /// Whether the put waits for blocks that do not stand before it: spared ones, or those that are left to another host.
   /// `awaits_journal`: the blocks in the journal count too.
   bool lacks_blocks(const Put& put, bool awaits_journal);
@@ -171,6 +174,7 @@ class JournalSender : public Uses<Run, const Ring, const OwnDisk, Backlog, Effec
   Batch drops_;  // of small blocks that the gate has; they are saved with those of rows, or by drop_by_ms_
   std::int64_t drop_by_ms_ = 0;
   Window window_{Window::kForBlocks};
+  PassingFiles passing_;
   std::size_t last_row_bytes_ = 0;   // of the last batch
   bool was_full_ = false;            // the last batch
   std::uint64_t passing_after_ = 0;  // no row up to this one may pass others

@@ -47,8 +47,11 @@ class DamageLog final : public Reader {
     return store_.block_hints(target, after, limit);
   }
   std::uint64_t hint_count(NodeId target) const override { return store_.hint_count(target); }
+  using Reader::has_hint;
   bool has_hint(NodeId target, const RowKey& key) const override { return store_.has_hint(target, key); }
-  bool has_hint(NodeId target, const BlockKey& key) const override { return store_.has_hint(target, key); }
+  Result<std::uint64_t> hint_sequence(NodeId target, const BlockKey& key) const override {
+    return store_.hint_sequence(target, key);
+  }
   std::vector<NodeId> hint_targets() const override { return store_.hint_targets(); }
   Result<std::uint64_t> last_hint_sequence() const override { return store_.last_hint_sequence(); }
   Result<std::optional<NodeMeta>> meta() const override { return store_.meta(); }

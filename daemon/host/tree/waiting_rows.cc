@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "daemon/host/tree/use_keeper.h"
 #include "fs/format/facts.h"
 #include "fs/format/keys.h"
 #include "fs/format/links.h"
@@ -9,6 +10,7 @@
 #include "fs/format/place.h"
 #include "fs/format/tops.h"
 #include "fs/merge/siblings.h"
+#include "fs/merge/units.h"
 #include "fs/past/snapshots.h"
 #include "fs/settle/finder.h"
 
@@ -172,6 +174,32 @@ std::vector<NodeId> WaitingRows::witnesses_for(const Batch& batch, const std::ve
     if (std::ranges::any_of(way, fs::is_top) && std::ranges::all_of(way, counts)) out[i] = node_.self();
   }
   return out;
+}
+
+bool WaitingRows::is_in_unit(const RowKey& key, const Row& row) {
+  const auto directory = key.volume == kVolumeHome ? fs::directory_of(key.partition_key) : std::nullopt;
+  if (!directory) return false;
+  // A removed name counts too: the other hosts may still have it.
+  const auto has = [this](const fs::DirectoryId& id, const std::string& name) {
+    return !store_.get(key_of_name({id, name})).map(&Row::empty).value_or(false);
+  };
+  const std::string name(fs::name_of(key.sort_key));
+  if (!name.empty() && fs::unit_of(name, std::bind_front(has, *directory))) return true;
+  return !knows_all_folders() || std::ranges::any_of(folders_around(key, row), [&](const fs::DirectoryId& id) {
+    const auto is_repository = [&](const fs::RowId& at) {
+      return fs::is_repository(at.name, std::bind_front(has, id));
+    };
+    return std::ranges::any_of(folder(id).names, is_repository);
+  });
+}
+
+bool WaitingRows::shrinks(const RowKey& key, const Row& before, const Row& after) const {
+  const auto size_of = [&](const Row& row) {
+    std::uint64_t out = 0;
+    for (const auto& file : large_files_in(fs::view_of(row, fs::name_of(key.sort_key)))) out += file.size;
+    return out;
+  };
+  return key.volume == kVolumeHome && size_of(after) < size_of(before) / 2;
 }
 
 std::vector<Bytes> WaitingRows::stored_keys(ByteView prefix) const {

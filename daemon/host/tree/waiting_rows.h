@@ -1,4 +1,5 @@
-// Tells the node which rows are guards, and which ones wait after a theft (cluster/core/backlog/withholding.h).
+// Tells the node which rows are guards, which ones wait after a theft (cluster/core/backlog/withholding.h), and which
+// ones must not pass a large file (cluster/core/rows/journal_sender.h).
 //
 // A folder is *public* if this host knows that each user can read it and all folders above. The rights, the place and
 // the names of any other folder are guards.
@@ -27,6 +28,8 @@ class WaitingRows : public Service, public cluster::WaitingRule {
   std::optional<std::vector<RowKey>> rows_above(const RowKey& key) override;
   std::uint64_t stamp() const override { return knows_all_folders() ? changes_ + 1 : 0; }
   bool waits(const RowKey& key, bool is_guard_stolen) const override;
+  bool is_in_unit(const RowKey& key, const Row& row) override;
+  bool shrinks(const RowKey& key, const Row& before, const Row& after) const override;
   std::vector<Bytes> stored_keys(ByteView prefix) const override;
 
   /// Returns this host for each row of `batch` above which all openings count here already; else NodeId{}. The store

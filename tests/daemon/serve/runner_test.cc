@@ -60,7 +60,7 @@ class FakeStore : public Store {
   }
   std::vector<NodeId> hint_targets() const override { return {}; }
   bool has_hint(NodeId /*target*/, const RowKey& /*key*/) const override { return false; }
-  bool has_hint(NodeId /*target*/, const BlockKey& /*key*/) const override { return false; }
+  Result<std::uint64_t> hint_sequence(NodeId /*target*/, const BlockKey& /*key*/) const override { return 0; }
   std::uint64_t hint_count(NodeId) const override { return 0; }
   Result<std::uint64_t> last_hint_sequence() const override { return 0; }
   Result<std::optional<NodeMeta>> meta() const override { return stored_meta; }
