@@ -46,7 +46,7 @@ target_sources(kinfs_daemon PRIVATE serve/first_members.cc serve/line.cc serve/r
                serve/metrics.cc find/address_book.cc find/beacon.cc find/peer_finder.cc serve/scrub_place.cc)
 target_sources(kinfs_daemon PRIVATE base/key_calls.cc base/status_json.cc base/remains.cc serve/salvage.cc)
 target_sources(kinfs_daemon PRIVATE base/disk_note.cc serve/local_health.cc serve/lost_folders.cc)
-target_sources(kinfs_daemon PRIVATE serve/disk_watch.cc base/old_mounts.cc find/last_seen.cc)
+target_sources(kinfs_daemon PRIVATE serve/disk_watch.cc base/old_mounts.cc find/last_seen.cc serve/machine_watch.cc)
 target_link_libraries(kinfs_daemon PRIVATE PkgConfig::PROMETHEUS PUBLIC kinfs_rocks_store)
 
 # Keys and tokens, as the daemon and the command line both see them.

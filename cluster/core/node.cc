@@ -443,6 +443,7 @@ bool Node::is_pinned(const Bytes& file_id) const { return parts_->room.is_pinned
 void Node::set_files_in_use(std::optional<FileRanks> files) { parts_->room.set_files_in_use(std::move(files)); }
 void Node::set_selective(bool is_selective) { parts_->room.set_selective(is_selective); }
 void Node::evict(const std::vector<BlockKey>& spans) { parts_->room.set_unwanted(spans); }
+void Node::set_machine(Machine machine) { parts_->run.machine = machine; }
 void Node::defer_blocks(std::int64_t for_ms) { parts_->room.defer(for_ms); }
 bool Node::has_block(const BlockKey& key) const { return parts_->disk.has_block(key); }
 bool Node::has_first_copy() const { return parts_->ring.placement.reading().roams(self()) && incomplete() == 0; }

@@ -136,6 +136,8 @@ class Node {
   SpaceView space() const;
   /// Lets a roaming host count as short of room for so long, so that it gets no blocks unasked. Has no effects.
   void defer_blocks(std::int64_t for_ms);
+  /// On a metered line, a roaming host counts as short of room. On battery, the scrub waits. Has no effects.
+  void set_machine(Machine machine);
   /// Makes a roaming node send the blocks that only its own history needs. Returns how many are left. Has no effects.
   std::uint64_t send_spared_blocks();
   /// A sealed node becomes the only holder of nothing more, so that a count of its last copies stays true. It refuses

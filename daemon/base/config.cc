@@ -24,8 +24,8 @@ constexpr std::int64_t kLeastSeconds = 10;
 constexpr std::int64_t kMostSeconds = 30 * 86'400;
 
 const std::vector<std::string> kSections = {"node", "cluster", "quorum", "log", "metrics", "http"};
-const std::vector<std::string> kNodeKeys = {"name",     "listen",    "data_dir",     "socket",   "key_file",
-                                            "room_mib", "discovery", "scratch_disk", "former_id"};
+const std::vector<std::string> kNodeKeys = {"name",     "listen",    "data_dir",     "socket",    "key_file",
+                                            "room_mib", "discovery", "scratch_disk", "former_id", "fetch_when_metered"};
 const std::vector<std::string> kClusterKeys = {"id",  "by_invitation",   "address", "seeds",
                                                "cut", "reclaim_after_s", "admins",  "member"};
 const std::vector<std::string> kMemberKeys = {"name", "address", "public_key"};
@@ -243,6 +243,7 @@ class Parser {
     flag(t, "node", "discovery", config_.discovery);
     path(t, "node", "data_dir", config_.data_dir);
     flag(t, "node", "scratch_disk", config_.scratch_disk);
+    flag(t, "node", "fetch_when_metered", config_.fetch_when_metered);
     path(t, "node", "socket", config_.socket);
     if (config_.socket.size() > cluster::kMaxSocketPath) {
       error(t.get("socket")->source(), fmt::format("node.socket is longer than the {} bytes that a Unix socket's path "

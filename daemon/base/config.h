@@ -16,6 +16,7 @@
 //   node.key_file                string     /etc/kinfs/node.key         key pair of this host; mode 0600
 //   node.former_id               string     none                        data_dir may be that host's; by kinfs new-key
 //   node.room_mib                integer    what the disk can spare     for large files, while this host roams
+//   node.fetch_when_metered      boolean    false                       fetch them unasked on a metered line too
 //   node.discovery               boolean    true                        looks for missing members in the LAN, by UDP
 //   cluster.id                   string     kinfs                       daemons of different ids refuse each other's
 //                                                                       data directories; 1 to 64 characters
@@ -96,6 +97,7 @@ struct Config {
   std::optional<std::uint64_t> room_mib;
   bool discovery = true;
   bool scratch_disk = false;
+  bool fetch_when_metered = false;
   std::string cluster_id = "kinfs";
   std::vector<std::string> seeds;
   std::vector<std::string> cut;

@@ -36,6 +36,7 @@ struct Status {
     std::optional<std::string> reached_at;
     std::optional<std::uint64_t> last_seen_age_s;  // nullopt: never, or a clock was wrong
     bool has_all_files = false;                    // by its last word
+    std::optional<std::uint64_t> round_trip_ms;    // the shortest of late; nullopt: unknown, or less than 1
     bool is_up() const { return state == State::kUp; }
   };
   struct OwnCopy {
@@ -45,7 +46,7 @@ struct Status {
     };
     std::uint32_t first_copy_percent = 100;
     std::uint64_t room = 0, files_not_here = 0;
-    bool short_of_room = false, awaits_import = false;
+    bool short_of_room = false, awaits_import = false, metered = false;
     std::vector<Pin> pins;
     bool pinned_are_here = true;
     std::uint64_t pin_passes = 0, pinned_files = 0, pinned_not_here = 0;

@@ -109,6 +109,7 @@ void list_fields(JsonFields& f, Status::Host& v) {
   f("reached_at", v.reached_at);
   f("last_seen_age_s", v.last_seen_age_s);
   f("has_all_files", v.has_all_files);
+  f("round_trip_ms", v.round_trip_ms);
 }
 
 void list_fields(JsonFields& f, Status::Unsent& v) {
@@ -129,6 +130,7 @@ void list_fields(JsonFields& f, Status::OwnCopy& v) {
   f("room", v.room);
   f("short_of_room", v.short_of_room);
   f("awaits_import", v.awaits_import);
+  f("metered", v.metered);
   f("files_not_here", v.files_not_here);
   f("pins", v.pins);
   f("pinned_are_here", v.pinned_are_here);

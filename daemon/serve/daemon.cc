@@ -47,6 +47,7 @@
 #include "daemon/serve/local_health.h"
 #include "daemon/serve/local_node.h"
 #include "daemon/serve/loop_platform.h"
+#include "daemon/serve/machine_watch.h"
 #include "daemon/serve/metrics.h"
 #include "daemon/serve/notify.h"
 #include "daemon/serve/rebuild.h"
@@ -139,6 +140,7 @@ struct Daemon::Impl {
   std::unique_ptr<cluster::UnixServer> server;
   std::optional<Metrics> metrics;
   MemoryAtRest memory;
+  cluster::Machine machine;
   int signals = -1;
 
   /// The sender of a request. Caller::kUser stands for any user of the Unix socket.
@@ -417,6 +419,12 @@ void Daemon::Impl::add_services() {
   host->add<ChoiceKeeper>(*host, platform->env(), *pins, *evictions);
   host->add<ScrubPlace>(*node, *platform, config.data_dir);
   host->add<BackupWatch>(*host, platform->env());
+  host->add<MachineWatch>(loop, [this](cluster::Machine now) {
+    machine = now;
+    machine.is_metered &= !config.fetch_when_metered;
+    node->set_machine(machine);
+    if (local) local->set_machine(machine);
+  });
 }
 
 void Daemon::Impl::start_metrics() {
@@ -474,6 +482,7 @@ Result<void> Daemon::Impl::open_local() {
   }
   local = std::move(*opened);
   local->set_sealed(node->is_sealed());
+  local->set_machine(machine);
   return {};
 }
 

@@ -41,6 +41,7 @@ class LocalNode {
   bool is_busy() const;
   bool sync_stalls() const { return platform_ && platform_->sync_stalls(); }
   void set_sealed(bool is_sealed) { host_->node().set_sealed(is_sealed); }
+  void set_machine(cluster::Machine machine) { host_->node().set_machine(machine); }
   Status status() const { return host_->status(); }
   /// See Node::rested_ms, Store::release_memory and Store::tend.
   std::int64_t rested_ms() const { return host_ ? host_->node().rested_ms() : 0; }

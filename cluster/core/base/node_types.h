@@ -25,6 +25,13 @@ struct Time {
   std::int64_t real_ms() const { return mono_ms + slept_ms; }
 };
 
+/// The state of the machine, as its system services tell it.
+struct Machine {
+  bool is_metered = false;  // its line costs money
+  bool is_on_battery = false;
+  bool operator==(const Machine&) const = default;
+};
+
 /// N, R and W of Dynamo, with R + W > N. None is ever more than the number of hosts. R or W of 0 stands for a majority
 /// of the replicas.
 struct Quorum {
@@ -139,6 +146,7 @@ struct PeerView {
   std::uint64_t owes_us = 0;             // Pong::owes_you, as it said last
   bool is_unasked = false;               // this node rests, and the peer has answered the last probe
   std::uint32_t format = kFormatNumber;  // as it said last; a peer with another one counts as away
+  std::int64_t round_trip_ms = 0;        // see RoundTrip::ms()
 };
 
 /// A host that is shut out (members/bans.h).
@@ -155,7 +163,8 @@ struct RoomView {
   bool is_short = false;
   std::uint64_t files_not_here = 0;  // at least, as counted last; 0 unless the room is short
   bool is_deferred = false;          // it counts as short by Node::defer_blocks()
-  bool is_only_selective = false;    // it has room, and counts as short by Node::set_selective()
+  bool is_only_selective = false;    // it has room, and counts as short by Node::set_selective(), or is metered
+  bool is_metered = false;           // it roams on such a line, and should fetch nothing by itself
   std::uint64_t spare_bytes = 0;     // until it lacks room
   std::uint64_t pinned_bytes = 0;
   bool is_disk_tight = false;  // it keeps no block that it reads, unless that is pinned

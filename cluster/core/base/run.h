@@ -59,6 +59,7 @@ class Run {
   const HlcClock& clock = clock_;
   const Counters& counters = counters_;
   Rest rest;
+  Machine machine;
   std::mt19937_64 random;
 
   bool bug(PlantedBug b) const { return config.bug == b; }

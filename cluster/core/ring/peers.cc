@@ -374,7 +374,8 @@ std::vector<PeerView> Peers::view() const {
                    peer.pongs,
                    said.owes_you,
                    rests_ && !peer.is_asked,
-                   peer.format});
+                   peer.format,
+                   peer.round_trip.ms()});
     out.back().reached_by = reached_by(id);
   }
   return out;

@@ -92,7 +92,12 @@ class Ring : Uses<const Run> {
   bool is_short_of_room(NodeId node) const {
     return node == run_.config.self ? is_short_of_room_ : peers.is_short_of_room(node);
   }
-  void set_short_of_room(Only<Room>, bool is_short) { is_short_of_room_ = is_short; }
+  /// Whether this node is short of room for another reason than a metered line.
+  bool evicts() const { return evicts_; }
+  void set_short_of_room(Only<Room>, bool is_short, bool evicts) {
+    is_short_of_room_ = is_short;
+    evicts_ = evicts;
+  }
   /// Whether `node` goes without blocks, since its disk takes none by its last word. Only anti-entropy brings them
   /// later, so a cluster without it keeps hints instead.
   bool is_full(NodeId node) const;
@@ -102,7 +107,7 @@ class Ring : Uses<const Run> {
   Placement placement_;
   Peers peers_;
   BanList bans_;
-  bool is_short_of_room_ = false, is_full_ = false;
+  bool is_short_of_room_ = false, evicts_ = false, is_full_ = false;
 };
 
 }  // namespace kinfs::cluster

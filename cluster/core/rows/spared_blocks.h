@@ -50,7 +50,7 @@ class SparedBlocks : Uses<Run, const Ring, const OwnDisk, Backlog, Effects> {
   void recall_all();
 
  private:
-  bool sends_all() const { return ring_.is_short_of_room() || run_.now.mono_ms < sends_all_until_ms_; }
+  bool sends_all() const { return ring_.evicts() || run_.now.mono_ms < sends_all_until_ms_; }
   bool may_be_here(const BlockKey& key) const {
     return disk_.put_at(key) != 0 || disk_.store.has_block(key).value_or(true);
   }

@@ -94,6 +94,7 @@ RoomView Room::view() const {
           .files_not_here = is_short ? not_here_ : 0,
           .is_deferred = is_deferred(),
           .is_only_selective = is_short && !lacks_room_,
+          .is_metered = ring_.roams() && run_.machine.is_metered,
           .spare_bytes = spare_bytes_,
           .pinned_bytes = pinned_bytes_,
           .is_disk_tight = was_disk_tight_,
@@ -196,7 +197,8 @@ void Room::measure() {
   lacks_room_ = is_deferred() || is_full || (roams && used >= room_bytes_ - (lacks_room_ ? 3 : 1) * margin);
   spare_bytes_ = room_bytes_ - margin - std::min(used, room_bytes_ - margin);
   was_disk_tight_ = roams && lacks_room_ && is_disk_tight();
-  ring_.set_short_of_room(this, lacks_room_ || (roams && is_selective_));
+  const bool evicts = lacks_room_ || (roams && is_selective_);
+  ring_.set_short_of_room(this, evicts || (roams && run_.machine.is_metered), evicts);
   if (roams ? was_short && !ring_.is_short_of_room() : was_full && !is_full) anti_entropy_.compare_all();
 }
 

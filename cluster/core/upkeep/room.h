@@ -1,7 +1,8 @@
 // Keeps the blocks of a roaming host within its room: NodeConfig::room_bytes, and what its disk can spare.
 //
 // While there is room, the host is given all blocks, like any keeper. When the room is nearly used up, the host is
-// *short of room*, and says so in its pongs. Then it gets only the blocks that it asks for, and compares none.
+// *short of room*, and says so in its pongs. Then it gets only the blocks that it asks for, and compares none. On a
+// metered line it says the same, although it has room.
 //
 // Beyond its room it evicts files, in the order of eviction_order.h. It never evicts pinned files, and those in use
 // only for a write that waits. A block goes only after its owners have said that it is on their disks (Ring::is_held),

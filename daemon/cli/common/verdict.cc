@@ -200,8 +200,30 @@ Verdict verdict_on_all_shares(const Status& s) {
           fmt::format("In the share {}: {}", worst.name, worst.headline.value_or("kinfsd does not answer."))};
 }
 
+/// Returns the round trip to the closest other near host that is up, if this host is a near one and waits long for it.
+std::optional<std::uint64_t> long_round_trip_ms(const Status& s) {
+  constexpr std::uint64_t kLongMs = 15;  // more than any LAN or Wi-Fi takes at best
+  std::optional<std::uint64_t> least;
+  for (const auto& host : s.hosts) {
+    if (host.is_self || host.roaming || !host.is_up()) continue;
+    least = std::min(least.value_or(UINT64_MAX), host.round_trip_ms.value_or(0));
+  }
+  return !s.node.roaming && s.cluster.by_invitation && least >= kLongMs ? least : std::nullopt;
+}
+
 std::vector<std::string> notes_on(const Status& s) {
   std::vector<std::string> out;
+  if (s.own_copy.metered) {
+    out.emplace_back(
+        "The line is metered, so large files come only when a program or a pin asks for them. To fetch all, set "
+        "fetch_when_metered in kinfs.toml(5).");
+  }
+  if (const auto far_ms = long_round_trip_ms(s)) {
+    out.push_back(
+        fmt::format("{0} is {1} ms away from {2}, and programs wait for that line. Unless {0} is your server, let it "
+                    "work on its own copy: `kinfs nodes {0} --roaming yes`.",
+                    s.node.name, *far_ms, s.server_words()));
+  }
   if (s.only_here != 0 && s.unsent.age_s >= 3600)
     out.push_back(fmt::format("Changes have been waiting for {}.", duration_words(s.unsent.age_s)));
   const bool has_way_out = std::ranges::count(s.problems, Problem::Kind::kUnsentChanges, &Problem::kind) != 0;

@@ -242,7 +242,7 @@ void print_own_copy(std::FILE* out, const Status& s, const std::string& self) {
   } else if (copy.short_of_room) {
     fmt::print(out, "not here          at least {} large files, since {} has room for {}; see `kinfs not-here`\n",
                copy.files_not_here, self, bytes_words(copy.room));
-  } else if (!copy.evictions.empty()) {
+  } else if (!copy.evictions.empty() || copy.metered) {
     fmt::print(out, "not here          at least {} large files; see `kinfs not-here`\n", copy.files_not_here);
   }
   if (const auto wanted = copy.files_to_come + copy.files_stuck; wanted != 0)

@@ -43,6 +43,7 @@ Status::Host shown_peer(const cluster::Node& node, const cluster::PeerView& peer
   out.keeps_for_others = out.is_up() ? peer.owes : 0;
   if (peer.pongs != 0) out.keeps_for_this = out.is_up() ? peer.owes_us : 0;
   out.answers = peer.pongs;
+  if (out.is_up() && peer.round_trip_ms != 0) out.round_trip_ms = peer.round_trip_ms;
   out.incomplete = out.is_up() && peer.lacks;
   return out;
 }
@@ -80,7 +81,8 @@ Status::OwnCopy own_copy_of(const cluster::Node& node) {
           .room = room.bytes,
           .files_not_here = room.files_not_here,
           .short_of_room = room.is_short && !room.is_only_selective,
-          .awaits_import = room.is_deferred};
+          .awaits_import = room.is_deferred,
+          .metered = room.is_metered};
 }
 
 Status::Space space_of(const cluster::Node& node) {

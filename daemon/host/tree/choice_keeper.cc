@@ -226,6 +226,10 @@ void ChoiceKeeper::look_at(const RowKey& key, const fs::View& view, std::int64_t
 void ChoiceKeeper::fetch_some() {
   constexpr std::size_t kFilesAtOnce = 32;
   const auto room = node_.room();
+  if (std::exchange(was_metered_, room.is_metered) != room.is_metered) {
+    fetcher_.clear();
+    chosen_ms_ = env_.mono_ms();
+  }
   if (lacked_room_at_) lacked_room_at_ = std::min(*lacked_room_at_, room.spare_bytes);
   if (lacked_room_at_ && room.spare_bytes - *lacked_room_at_ > room.bytes / 10 && leaving_.empty() && pages_.empty())
     chosen_ms_ = env_.mono_ms();
@@ -236,7 +240,7 @@ void ChoiceKeeper::fetch_some() {
   for (std::size_t i = 0; i < kChoiceRowsAtOnce && !coming_.empty() && fetcher_.size() < kFilesAtOnce; ++i) {
     const auto key = *coming_.begin();
     const auto view = view_at(key);
-    const bool is_wanted = choices_.of(key, view).choice == FileChoice::kNone;
+    const bool is_wanted = !room.is_metered && choices_.of(key, view).choice == FileChoice::kNone;
     failed_.erase(key);
     for (const auto& file : is_wanted ? large_files_in(view) : std::vector<LargeFile>()) {
       if (file.stored_bytes > room.spare_bytes) {

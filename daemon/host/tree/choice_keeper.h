@@ -78,6 +78,7 @@ class ChoiceKeeper : public Service {
   std::int64_t settles_ms_ = 0;                  // until then, no backoff delays these rounds
   RetryBackoff walk_retry_, fetch_retry_, evict_retry_;
   std::int64_t next_round_ms_ = 0;
+  bool was_metered_ = false;  // nothing is fetched on such a line
 };
 
 }  // namespace kinfs::daemon

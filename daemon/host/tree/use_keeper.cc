@@ -20,7 +20,7 @@ bool has_blocks_of(const Row& row, ByteView file_id) {
 bool needs_new_plan(const cluster::RoomView& was, const cluster::RoomView& is) {
   const auto [least, most] = std::minmax(was.bytes, is.bytes);
   return most - least > most / 32 || was.pinned_bytes != is.pinned_bytes || was.is_deferred != is.is_deferred ||
-         was.is_disk_tight != is.is_disk_tight;
+         was.is_disk_tight != is.is_disk_tight || was.is_metered != is.is_metered;
 }
 
 }  // namespace
@@ -232,7 +232,7 @@ void UseKeeper::plan(const cluster::RoomView& room) {
   std::erase_if(whole_, [&](const BlockTree& tree) { return !taken.contains(tree); });
   files_ = taken.size();
   node_.set_files_in_use(std::move(ranks));
-  if (room.is_deferred || room.is_disk_tight) missing.clear();
+  if (room.is_deferred || room.is_disk_tight || room.is_metered) missing.clear();
   fetch(missing);
   planned_ = room;
 }
