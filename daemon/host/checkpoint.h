@@ -43,10 +43,10 @@ class CheckpointWriter : public Service {
   void saved(const Batch& batch) override;
   void tick() override;
   std::int64_t tick_ms() const override { return 500; }
-  void close() override { write(); }
+  void close() override { write(/*is_last=*/true); }
 
  private:
-  void write();
+  void write(bool is_last);
 
   Store& store_;
   Platform& platform_;

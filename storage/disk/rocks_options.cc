@@ -1,5 +1,7 @@
 #include "storage/disk/rocks_options.h"
 
+#include <fcntl.h>
+#include <linux/fs.h>
 #include <rocksdb/cache.h>
 #include <rocksdb/convenience.h>
 #include <rocksdb/filter_policy.h>
@@ -8,12 +10,14 @@
 #include <rocksdb/perf_level.h>
 #include <rocksdb/slice_transform.h>
 #include <rocksdb/table.h>
+#include <sys/ioctl.h>
 #include <unistd.h>
 
 #include <algorithm>
 #include <array>
 #include <utility>
 
+#include "storage/base/descriptor.h"
 #include "storage/disk/damage.h"
 #include "storage/disk/log_mark.h"
 #include "storage/disk/log_padding.h"
@@ -137,6 +141,16 @@ rocksdb::Status open_with(const rocksdb::DBOptions& options, const std::string& 
   return status;
 }
 
+/// New files in `folder` get no access times, where the file system has that flag. A read from the kernel's cache would
+/// write such a time, and wake a disk that sleeps.
+void keep_no_access_times(const std::string& folder) {
+  const Descriptor opened(::open(folder.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC));
+  int flags = 0;
+  if (::ioctl(opened.get(), FS_IOC_GETFLAGS, &flags) != 0 || (flags & FS_NOATIME_FL) != 0) return;
+  flags |= FS_NOATIME_FL;
+  (void)::ioctl(opened.get(), FS_IOC_SETFLAGS, &flags);
+}
+
 }  // namespace
 
 const char* name_of(Family family) { return kFamilyNames[family]; }
@@ -166,6 +180,7 @@ rocksdb::Status open_database(const std::string& path, bool create, DatabaseHook
   // Readable parts of a damaged database are served. RocksDB refuses writes once it has to rewrite a damaged part.
   const bool rewrites = noted_damage(path).empty();
   remove_log_padding(path + "/db");
+  keep_no_access_times(path + "/db");
   auto status = open_with(options, path + "/db", rewrites, out);
   // The next attempt shows whether a log is damaged.
   if (!status.IsCorruption() || create) return status;

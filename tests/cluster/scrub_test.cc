@@ -43,7 +43,33 @@ TEST_F(ScrubTest, ADesktopThatRunsEightHoursADayReadsEachBlockOnce) {
     config.scrub_from = node->scrub_position();
   }
   EXPECT_EQ(read, kBlocks);
-  EXPECT_NEAR(days, 21, 4);
+  EXPECT_NEAR(days, 7, 1);
+}
+
+TEST_F(ScrubTest, AHostAtRestReadsAllInAFewRunsEachWeek) {
+  constexpr std::uint64_t kBlocks = 256;
+  for (auto number = 3U; number < kBlocks; ++number) store(std::to_string(number));
+  config.scrub_interval_ms = NodeConfig().scrub_interval_ms;
+  start();
+  int runs = 0, quiet_minutes = 60;
+  for (int minutes = 0; minutes < 7 * 24 * 60; minutes += 2) {
+    const auto before = node->counters().blocks_scrubbed;
+    hear_peers();
+    tick(120'000);
+    quiet_minutes += 2;
+    if (node->counters().blocks_scrubbed != before && std::exchange(quiet_minutes, 0) >= 20) ++runs;
+  }
+  EXPECT_GE(node->counters().blocks_scrubbed, kBlocks);
+  EXPECT_LE(runs, 8);
+}
+
+TEST_F(ScrubTest, NothingIsReadOnBattery) {
+  node->set_machine({.is_on_battery = true});
+  EXPECT_FALSE(asks());
+  EXPECT_EQ(node->counters().blocks_scrubbed, 0U);
+  node->set_machine({});
+  EXPECT_FALSE(asks());
+  EXPECT_GE(node->counters().blocks_scrubbed, 3U);
 }
 
 /// Otherwise `kinfs scrub` would take the rest of this pass for a whole one.

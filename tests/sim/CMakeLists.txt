@@ -80,7 +80,7 @@ scenario_finds(46_one_near_host_in_reach forget-hint)
 scenario_finds(48_no_room_for_blocks evict-unconfirmed keep-when-short)
 scenario_finds(50_name_taken_meanwhile look-once)
 scenario_finds(52_thin_line flood-thin-line)
-scenario_finds(53_removals_wait remove-first)
+scenario_finds(53_removals_wait remove-first forget-shrunk)
 scenario_finds(54_catching_up trust-hints)
 scenario_finds(55_first_copy_on_a_thin_line flood-thin-line)
 scenario_finds(56_temporary_names send-mid-save)
@@ -129,6 +129,9 @@ scenario_finds(170_a_folder_has_one_name leave-old-names skip-row-index)
 scenario_finds(180_a_new_disk_keeps_old_blocks_for_an_absent_laptop forget-uncompared refill-from-all)
 scenario_finds(181_two_new_disks_prove_nothing trust-incomplete)
 scenario_finds(171_git_ignores_siblings skip-row-index)
+scenario_finds(200_a_slow_disk send-no-receipts)
+scenario_finds(201_a_document_passes_a_video pass-before-blocks pass-in-units forget-shrunk)
+scenario_finds(202_idle_disks_sleep stop-horizon)
 
 # Random runs of one kind, and the planted bugs that they must find.
 #

@@ -130,11 +130,11 @@ std::optional<NodeMeta> DotSource::note_undated() {
   return meta_;
 }
 
-std::optional<NodeMeta> DotSource::extend(Hlc clock, std::int64_t wall_ms) {
+std::optional<NodeMeta> DotSource::extend(Hlc clock, std::int64_t wall_ms, bool is_saving) {
   const bool counters_low = next_ + kBlock / 2 > meta_.counter_reserved && meta_.counter_reserved < Dot::kFirstUndated;
   const bool clock_low = clock.value + kClockRoom / 2 > meta_.hlc_reserved.value ||
                          Hlc::from_ms(wall_ms + kClockAheadMs / 2) > meta_.hlc_reserved;
-  if (!counters_low && !clock_low && !moved_) return std::nullopt;
+  if (!counters_low && !(clock_low && is_saving) && !moved_) return std::nullopt;
   moved_ = false;
   if (counters_low) meta_.counter_reserved = saturated(std::max(meta_.counter_reserved, next_) + kBlock);
   if (clock_low) {

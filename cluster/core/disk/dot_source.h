@@ -76,8 +76,9 @@ class DotSource {
   void add_dates(Only<Horizon, DotSource> /*caller*/, std::span<const DotDates::Range> ranges) {
     moved_ |= meta_.dates.merge(ranges);
   }
-  /// Returns a record to save when half of the block is used, the clock nears its reservation, or observe() moved on.
-  std::optional<NodeMeta> extend(Hlc clock, std::int64_t wall_ms);
+  /// Returns a record to save when half of the block is used, when observe() moved on, or when the clock nears its
+  /// reservation and the node `is_saving` something else.
+  std::optional<NodeMeta> extend(Hlc clock, std::int64_t wall_ms, bool is_saving = true);
   /// `counter` is of a dot of this node. Returns true when this node does not know that dot: then its disk is an older
   /// one, and other nodes may have what it made since. It leaps past the counter, and makes no dot until that is on
   /// disk.

@@ -4,9 +4,9 @@
 
 namespace kinfs::cluster {
 
-void DotReservation::tick() {
+void DotReservation::renew() {
   if (run_.now.mono_ms < next_ms_) return;
-  const auto record = disk_.dots.extend(run_.clock.last(), run_.now.wall_ms);
+  const auto record = disk_.dots.extend(run_.clock.last(), run_.now.wall_ms, effects_.saved_in() == run_.round());
   if (!record) return;
   const auto origin = run_.new_id();
   effects_.on_save_failure(origin, [this](const Error&) {

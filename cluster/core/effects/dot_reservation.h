@@ -13,7 +13,8 @@ class DotReservation : Uses<Run, OwnDisk, Effects> {
  public:
   explicit DotReservation(Uses shared) : Uses(shared) {}
   /// Saves the next reservation when the present one runs low. Tries again later when the disk does not take it.
-  void tick();
+  /// Call it at the end of each round. The clock alone needs one only beside another save, so an idle disk can sleep.
+  void renew();
 
  private:
   std::int64_t next_ms_ = 0;  // no attempt before this time

@@ -29,6 +29,11 @@ void Effects::refuse_save(std::uint64_t origin, Error error) {
   refused_.emplace(origin, std::move(error));
 }
 
+void Effects::note_save() {
+  saved_in_ = run_.round();
+  if (!unsynced_since_ms_) unsynced_since_ms_ = run_.now.mono_ms;
+}
+
 void Effects::save(std::uint64_t origin, Batch batch, std::optional<ClientId> writer) {
   if (batch.empty() || refused_.contains(origin)) return;
   if (auto checked = check_save(run_, ring_, disk_, batch); !checked)
@@ -53,7 +58,7 @@ void Effects::save(std::uint64_t origin, Batch batch, std::optional<ClientId> wr
   for (const auto& ref : batch.put_refs) log.unswept_files(this).add(tree_ref_prefix(ref.row.volume, ref.tree.file_id));
   for (const auto& ref : batch.drop_refs) log.note_changed_file(ref.tree.file_id);
   for (const auto& key : batch.erase_blocks) log.note_block(this, key);
-  if (!unsynced_since_ms_) unsynced_since_ms_ = run_.now.mono_ms;
+  note_save();
   add_effect(origin, Save{std::move(batch)});
 }
 
@@ -62,7 +67,7 @@ void Effects::save_block(std::uint64_t origin, const BlockKey& key, const Shared
   disk_.changes.note_block(this, key);
   // 0 would say that it is not known, and keep it for ever.
   const auto put_at = age_ms < disk_.age_ms() ? disk_.age_ms() - age_ms : 1;
-  if (!unsynced_since_ms_) unsynced_since_ms_ = run_.now.mono_ms;
+  note_save();
   add_effect(origin, SaveBlock{key, bytes, put_at, patch, checksum});
 }
 

@@ -44,6 +44,8 @@ class Effects : Uses<Run, const Ring, OwnDisk, GuardRows> {
                   std::int64_t until_ms = std::numeric_limits<std::int64_t>::max());
   /// The time of the first save that no Sync has followed; nullopt: there is none.
   std::optional<std::int64_t> unsynced_since_ms() const { return unsynced_since_ms_; }
+  /// The number of the last round that has saved something.
+  std::uint64_t saved_in() const { return saved_in_; }
   /// Whether the store shows everything that was saved: false once this round has saved something.
   bool is_carried_out() const;
   /// Tells the runner to look at the members and the bans again.
@@ -69,6 +71,7 @@ class Effects : Uses<Run, const Ring, OwnDisk, GuardRows> {
 
  private:
   TreeRef reference_to(const BlockTree& tree, const RowKey& row) const;
+  void note_save();
   void refuse_save(std::uint64_t origin, Error error);
   void add_effect(std::uint64_t origin, decltype(Effect::what) what) {
     if (!refused_.contains(origin)) list_.push_back({origin, std::move(what)});
@@ -80,6 +83,7 @@ class Effects : Uses<Run, const Ring, OwnDisk, GuardRows> {
   std::map<std::uint64_t, Error> refused_;  // by origin, until take_refusal()
   std::int64_t next_log_ms_ = 0;
   std::optional<std::int64_t> unsynced_since_ms_;
+  std::uint64_t saved_in_ = 0;
   struct AfterSync {
     std::uint64_t origin;
     std::function<void()> then;

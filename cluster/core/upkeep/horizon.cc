@@ -6,6 +6,7 @@
 namespace kinfs::cluster {
 namespace {
 constexpr std::int64_t kStepsPerLag = 10;
+constexpr std::int64_t kDiskAwakeMs = 3000;      // after a save
 constexpr std::int64_t kMaxLimitMs = 1ll << 44;  // no clock that anybody has set
 }  // namespace
 
@@ -62,8 +63,17 @@ bool Horizon::is_ahead() const {
 void Horizon::tick() {
   give_dates();
   const std::int64_t lag_ms = run_.config.reap_after_ms;
-  if (lag_ms == 0 || (run_.now.mono_ms < next_ms_ && !is_ahead())) return;
-  next_ms_ = run_.now.mono_ms + std::max<std::int64_t>(1, lag_ms / kStepsPerLag);
+  if (lag_ms == 0) return;
+  const auto now_ms = run_.now.mono_ms;
+  const auto step_ms = std::max<std::int64_t>(1, lag_ms / kStepsPerLag);
+  if (effects_.saved_in() > std::exchange(looked_in_, run_.round()) || effects_.saved_in() == run_.round()) {
+    saved_ms_ = now_ms;
+    to_pass_ = std::min(run_.clock.last(), Hlc::from_ms(run_.now.wall_ms + lag_ms));
+  }
+  const bool is_urgent = is_ahead();
+  const bool joins_saves = now_ms - saved_ms_ <= std::min(kDiskAwakeMs, step_ms) && now_ms - raised_ms_ >= step_ms;
+  if (now_ms < next_ms_ && !is_urgent && !joins_saves) return;
+  next_ms_ = now_ms + step_ms;
   const auto& hosts = ring_.placement.hosts();
   std::erase_if(horizons_, [&](const auto& known) { return !hosts.contains(known.first); });
   std::erase_if(clocks_, [&](const auto& known) { return !hosts.contains(known.first); });
@@ -71,7 +81,11 @@ void Horizon::tick() {
   // The learned limit counts while the members change too, and for a host that is only joining.
   if (history.changing() || !history.is_member(run_.config.self)) return raise_limit(learned_);
   if (hosts.size() <= ring_.placement.head().replicas()) reached(to_reach());
-  raise_limit(std::max({candidate(), disk_.dots.horizon(), learned_}));
+  const auto limit = std::max({candidate(), disk_.dots.horizon(), learned_});
+  const bool passes_last_save = durable_ < to_pass_ && to_pass_ <= limit && !run_.bug(PlantedBug::kStopHorizon);
+  if (is_urgent || joins_saves || passes_last_save) return raise_limit(limit);
+  // Others may wait for this horizon. It goes no further than theirs, or they would follow it in turn.
+  if (durable_ <= behind(limit)) raise_limit(learned_);
 }
 
 /// A limit may be ahead of all others' clocks, where this one's is: then what others write would be forgotten.
@@ -83,6 +97,7 @@ void Horizon::look_begins() { look_from_ = to_reach(); }
 
 void Horizon::raise_limit(Hlc limit) {
   if (limit <= durable_) return;
+  raised_ms_ = run_.now.mono_ms;
   const auto origin = run_.new_id();
   effects_.save(origin, {.meta = disk_.dots.with_horizon(this, limit)});
   effects_.after_sync(origin, [this, limit] { durable_ = std::max(durable_, limit); });

@@ -11,6 +11,9 @@
 // horizon of a host that is away stays as it is until the host is back or excused. The other horizons stay too, since
 // they go by that host's clock.
 //
+// An idle disk must be able to sleep. So the limit rises step by step only beside other saves. After the last one it
+// rises once more, when it can pass that save, and then only for the reaper, or to follow the limits of other nodes.
+//
 // The promise has one exception: a put that is sent again may reach a stand-in whose horizon has passed it. The owners
 // have that version already, unless they have lost it (Reaper::waits_for_stand_in).
 //
@@ -54,6 +57,10 @@ class Horizon : Uses<Run, const Ring, OwnDisk, Effects> {
   /// returns their time instead, which goes on while they cannot be heard.
   std::int64_t time_ms() const;
   void tick();
+  /// Another part waits for the horizons to pass the present time.
+  void await_rise() {
+    if (to_pass_ <= durable_) to_pass_ = Hlc::from_ms(run_.now.wall_ms);
+  }
   /// A look at the rows that this node does not own begins.
   void look_begins();
   /// The look has found rows, the oldest with this clock; 0 when the clock cannot be read.
@@ -89,6 +96,10 @@ class Horizon : Uses<Run, const Ring, OwnDisk, Effects> {
   std::map<NodeId, Hlc> horizons_;
   std::map<NodeId, Hlc> first_told_;  // see has_risen()
   std::int64_t next_ms_ = 0;
+  std::uint64_t looked_in_ = 0;            // the round of the last tick
+  std::int64_t saved_ms_ = 0;              // when another part saved last
+  Hlc to_pass_;                            // the clock at that time, or at await_rise()
+  std::int64_t raised_ms_ = -(1LL << 60);  // when the limit was saved last
   Hlc durable_;  // limit that is on the disk
   // Upper bounds for all floors (reaper.h), for a disk that is new or may be an older one: the highest limit that other
   // nodes have sent, and a guess by the wall clock until they have.

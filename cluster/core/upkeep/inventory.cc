@@ -53,7 +53,10 @@ void Inventory::tick() {
 }
 
 bool Inventory::is_due(NodeId node, const Member& member) const {
-  if (!member.stamp || contacts_.all().at(node).sent_until != 0 || refs_.kept().replaced.contains(node)) return true;
+  // Each inventory is saved. So it waits until it can free blocks that the member has sent (Contacts::listed).
+  const auto& contact = contacts_.all().at(node);
+  const bool frees_sent = contact.sent_until != 0 && contact.sent_from + run_.config.reclaim_after_ms < disk_.age_ms();
+  if (!member.stamp || frees_sent || refs_.kept().replaced.contains(node)) return true;
   return refs_.kept().named.contains(node) && member.stamp != ring_.peers.needs_stamp(node);
 }
 

@@ -128,6 +128,8 @@ void Reaper::look() {
       looks += 1 + sum.items / kItemsPerLook;
       clocks = sums_.clocks(partition);
     }
+    const bool is_held_up = clocks->grave > pass.floor || waits_for_stand_in(partition);
+    if (is_held_up && clocks->grave <= Hlc::from_ms(run_.now.wall_ms)) horizon_.await_rise();
     if (can_get_on(partition, clocks->grave)) pass.chosen.push_back({sum});
   }
   if (pass.next < shards.size() && pass.chosen.size() < kChosenAtMost) return;

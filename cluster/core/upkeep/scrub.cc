@@ -1,6 +1,7 @@
 #include "cluster/core/upkeep/scrub.h"
 
 #include <algorithm>
+#include <utility>
 
 #include "storage/model/record_codec.h"
 
@@ -8,6 +9,7 @@ namespace kinfs::cluster {
 namespace {
 
 constexpr std::int64_t kFirstScrubMs = 60'000;
+constexpr std::int64_t kRunsPerPass = 7;
 constexpr std::size_t kPage = 64;
 constexpr std::size_t kRowPage = 64;
 constexpr std::size_t kEmptyPlacesPerTick = 128;  // where there is nothing
@@ -23,7 +25,9 @@ void Scrub::count_blocks() {
 
 void Scrub::start() {
   count_blocks();
-  next_ms_ = run_.now.mono_ms + std::min<std::int64_t>(kFirstScrubMs, run_.config.scrub_interval_ms);
+  const bool is_new = blocks_ == 0 && disk_.store.usage().rows_estimate == 0;
+  const auto first_ms = std::min<std::int64_t>(kFirstScrubMs, run_.config.scrub_interval_ms);
+  next_ms_ = run_.now.real_ms() + (is_new ? std::max(first_ms, lead_ms()) : first_ms);
   if (disk_.dots.lacks_any()) return hurry();  // that disk may have damaged more, anywhere
   at_ = run_.config.scrub_from;
 }
@@ -36,7 +40,19 @@ double Scrub::done() const {
 void Scrub::hurry() {
   disk_.store.forget_cached();
   hurries_ = true;
-  next_ms_ = run_.now.mono_ms;
+  next_ms_ = run_.now.real_ms();
+}
+
+std::int64_t Scrub::lead_ms() const { return run_.config.scrub_interval_ms / kRunsPerPass; }
+
+bool Scrub::is_due() {
+  if (!hurries_ && (run_.config.scrub_interval_ms == 0 || run_.machine.is_on_battery)) return false;
+  const auto now_ms = run_.now.real_ms();
+  next_ms_ = std::max(next_ms_, now_ms);
+  is_in_run_ = next_ms_ == now_ms || (is_in_run_ && next_ms_ - now_ms < lead_ms());
+  const bool is_now = next_ms_ == now_ms || (is_in_run_ && !run_.rest.works(run_.now.mono_ms));
+  run_.rest.tick_by(run_.now.mono_ms + (is_now ? 0 : next_ms_ - now_ms));
+  return is_now;
 }
 
 /// Between two blocks or pages of rows, so that a pass takes as long as it should.
@@ -87,14 +103,10 @@ bool Scrub::step() {
 }
 
 void Scrub::tick() {
-  const auto now_ms = run_.now.mono_ms;
   rows_.tick();
-  if (restoring_) return;
-  if (run_.config.scrub_interval_ms == 0 && !hurries_) return;
-  run_.rest.tick_by(next_ms_);
-  if (now_ms < next_ms_) return;
+  if (restoring_ || !is_due()) return;
   if (step()) {
-    next_ms_ = now_ms + pause_ms();
+    next_ms_ += pause_ms();
     return;
   }
   if (at_.partition < kPartitions || !rows_.idle()) return;
@@ -106,8 +118,8 @@ void Scrub::tick() {
   });
   count_blocks();
   at_ = {};
-  hurries_ = false;
-  next_ms_ = now_ms + pause_ms();
+  is_in_run_ &= !hurries_;
+  next_ms_ += std::exchange(hurries_, false) ? lead_ms() : std::min(pause_ms(), lead_ms());
 }
 
 void Scrub::look(const std::vector<Item>& rows) {

@@ -8,6 +8,9 @@
 // A whole pass takes about NodeConfig::scrub_interval_ms, or longer when that would need more than one block or page of
 // rows in a tick. After a restart it goes on at NodeConfig::scrub_from.
 //
+// A node that works reads at that even pace. At rest it reads a seventh of the pass ahead in one *run*, and then lets
+// its disk sleep until the even pace has caught up. Nothing is read on battery.
+//
 // Threading: none.
 #pragma once
 
@@ -46,6 +49,10 @@ class Scrub : Uses<Run, const Ring, OwnDisk, Effects, Network> {
     std::vector<NodeId> left;  // not asked yet
     OpenCalls asked;
   };
+  /// Whether to read in this tick. Asks for the next tick that the scrub needs.
+  bool is_due();
+  /// How far a run gets ahead of the even pace.
+  std::int64_t lead_ms() const;
   bool step();
   void next_place();
   void look(const std::vector<Item>& rows);
@@ -59,7 +66,8 @@ class Scrub : Uses<Run, const Ring, OwnDisk, Effects, Network> {
   ScrubPosition at_;
   std::deque<Item> page_;  // the next blocks
   bool last_page_ = false;
-  std::int64_t next_ms_ = 0;
+  std::int64_t next_ms_ = 0;  // Time::real_ms() of the next step at the even pace
+  bool is_in_run_ = false;
   std::uint64_t blocks_ = 0;  // at the beginning of the pass; shared and small ones take more steps than their bytes
   bool hurries_ = false;
   std::optional<Restoring> restoring_;

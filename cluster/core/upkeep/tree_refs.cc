@@ -230,6 +230,7 @@ void TreeRefs::end_sweep() {
   kept_ = std::move(sweep_->kept);
   sweep_.reset();
   ++sweeps_;
+  if (!is_wanted_) return;  // it has marked nothing, and the disk may sleep
   syncs_ = true;
   effects_.after_sync(run_.new_id(), [this] { syncs_ = false; });
 }

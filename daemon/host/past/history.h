@@ -46,6 +46,8 @@ class History {
   Result<std::vector<fs::PastVersion>> versions(fs::NamePlace place, std::uint64_t stamp, std::size_t most);
   /// Drops some of what is forgotten, too old or beyond the room. Returns whether more is to be done at once.
   bool trim(std::int64_t wall_ns);
+  /// Saves the time of the history. trim() does so once a day.
+  void save_calendar();
   /// `call` gets each record that goes whole. If it returns false, an expired record waits for a later trim().
   using BeforeDrop = std::function<bool(const fs::DirectoryId&, const fs::PastVersion&)>;
   void before_drop(BeforeDrop call) { before_drop_ = std::move(call); }

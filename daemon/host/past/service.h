@@ -25,6 +25,7 @@ class PastService : public Service {
   std::vector<Command> commands() override;
   void report(Status& status) const override;
   void tick() override;
+  void close() override { history_.save_calendar(); }
   bool idle() const override { return !is_trimming_; }
 
  private:

@@ -177,9 +177,13 @@ bool History::is_index_due(std::int64_t now_ns) const {
                           sums.block_bytes + block_bytes > block_room());
 }
 
+void History::save_calendar() {
+  if (!is_empty() && table_.save(calendar_)) calendar_.saved();
+}
+
 bool History::trim(std::int64_t wall_ns) {
   const auto now_ns = trimmed_ns_ = time_at(wall_ns);
-  if (calendar_.is_unsaved() && !is_empty() && table_.save(calendar_)) calendar_.saved();
+  if (calendar_.is_unsaved()) save_calendar();
   settle_orphans();
   int pages = 0;
   while (pages < kIndexSteps && is_index_due(now_ns) && index_some()) ++pages;
