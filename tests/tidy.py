@@ -74,7 +74,7 @@ ADAPTERS = {  # start of an include -> the files that may
     "libmount": {"fs/mount/mount_table.cc"},
     "unicase.h": {"daemon/web/name_filter.cc"},
     "git2": {"fs/settle/text.cc", "daemon/cli/ignore/git_index.cc"},
-    "systemd/": {"daemon/serve/notify.cc", "daemon/cli/desktop/notices.cc"},
+    "systemd/": {"daemon/serve/notify.cc", "daemon/serve/machine_watch.cc", "daemon/cli/desktop/notices.cc"},
     "crypto++/": {"storage/base/bytes.cc"},
 }
 

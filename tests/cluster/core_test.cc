@@ -422,8 +422,8 @@ TEST_F(CoreTest, TwoStatesOfOneRowInAHandOverAreMerged) {
 }
 
 TEST_F(CoreTest, SomeBlocksAreHandedOverAtATimeAndRowsBehindThem) {
-  for (std::uint64_t i = 1; i <= 20; ++i) hint_block("block " + std::to_string(i), i);
-  hint_row("a", 21);
+  for (std::uint64_t i = 1; i <= 68; ++i) hint_block("block " + std::to_string(i), i);
+  hint_row("a", 69);
   start();
   const auto under_way = [&] {
     std::vector<std::uint64_t> ids;
@@ -431,7 +431,7 @@ TEST_F(CoreTest, SomeBlocksAreHandedOverAtATimeAndRowsBehindThem) {
     return ids;
   };
   auto ids = under_way();
-  ASSERT_EQ(ids.size(), 16u);
+  ASSERT_EQ(ids.size(), 64U);
   const auto lost = ids[3];
   for (const auto id : ids) {
     if (id != lost) receive(NodeId{2}, id, WriteBlockReply{});

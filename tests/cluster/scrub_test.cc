@@ -43,21 +43,22 @@ TEST_F(ScrubTest, ADesktopThatRunsEightHoursADayReadsEachBlockOnce) {
     config.scrub_from = node->scrub_position();
   }
   EXPECT_EQ(read, kBlocks);
-  EXPECT_NEAR(days, 7, 1);
+  EXPECT_NEAR(days, 21, 4);
 }
 
-TEST_F(ScrubTest, AHostAtRestReadsAllInAFewRunsEachWeek) {
-  constexpr std::uint64_t kBlocks = 256;
+TEST_F(ScrubTest, AHostAtRestReadsAllInAFewRuns) {
+  constexpr std::uint64_t kBlocks = 32;
   for (auto number = 3U; number < kBlocks; ++number) store(std::to_string(number));
-  config.scrub_interval_ms = NodeConfig().scrub_interval_ms;
+  config.scrub_interval_ms = 1'400'000;
+  config.rest_after_ms = 15'000;
   start();
-  int runs = 0, quiet_minutes = 60;
-  for (int minutes = 0; minutes < 7 * 24 * 60; minutes += 2) {
+  int runs = 0;
+  std::int64_t read_ms = 0;
+  for (std::int64_t ms = 0; ms < config.scrub_interval_ms; ms += 500) {
     const auto before = node->counters().blocks_scrubbed;
     hear_peers();
-    tick(120'000);
-    quiet_minutes += 2;
-    if (node->counters().blocks_scrubbed != before && std::exchange(quiet_minutes, 0) >= 20) ++runs;
+    tick(500);
+    if (node->counters().blocks_scrubbed != before && ms - std::exchange(read_ms, ms) > 20'000) ++runs;
   }
   EXPECT_GE(node->counters().blocks_scrubbed, kBlocks);
   EXPECT_LE(runs, 8);

@@ -1,10 +1,11 @@
-"""Tests kinfs on real machines: a phone's hotspot, a modem with a long queue, and disks that are slow or should sleep."""
+"""Tests kinfs on real machines: a phone's hotspot, a modem with a long queue, and slow or idle disks."""
 import json
 import os
 import subprocess
 import time
 
 import lab as e2e
+import network_manager
 from hosts import SHARED, Host
 from lab import read, wait_until, write
 from laptop import DONE, MIB, WithLaptop, on
@@ -31,9 +32,8 @@ class Hotspot(WithLaptop):
         self.laptop.must("sh", "-ec", "mkdir /run/dbus; dbus-daemon --config-file /run/bus.conf >/dev/null 2>&1")
         self.join(self.laptop, "--roaming")
         self.laptop.must("kinfs", "sync")
-        program = os.path.join(os.path.dirname(os.path.abspath(__file__)), "network_manager.py")
-        self.manager = self.enterContext(
-            subprocess.Popen([*self.laptop.enter, "/usr/bin/python3", "-B", program], stdin=subprocess.PIPE, bufsize=0))
+        command = [*self.laptop.enter, "/usr/bin/python3", "-B", network_manager.__file__]
+        self.manager = self.enterContext(subprocess.Popen(command, stdin=subprocess.PIPE, bufsize=0))
         self.set_line(GUESSED_METERED)
 
     def set_line(self, value: int) -> None:

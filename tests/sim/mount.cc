@@ -52,7 +52,9 @@ Task<cluster::Answer> MountClient::ask(cluster::Request request) {
   bool tried_before = false;
   for (std::size_t attempt = 0;; ++attempt) {
     if (is_dead_) co_return Error{Errc::kTimeout, "the mount has ended"};
-    const auto wait_us = std::min(kSilenceUs, until_us - world_.now_us());
+    // A real daemon gives signs of life while it waits for a sync.
+    const auto silence_us = world_.has_slow_disk() ? 2 * kSilenceUs : kSilenceUs;
+    const auto wait_us = std::min(silence_us, until_us - world_.now_us());
     const Promise<std::optional<cluster::Answer>> answered;
     const auto reply = [answered](std::optional<cluster::Answer> answer) { answered.set(std::move(answer)); };
     const auto asked = is_local || (follows && !roams()) ? host_ : host_to_ask(attempt);

@@ -6,7 +6,9 @@ namespace kinfs::cluster {
 
 void DotReservation::renew() {
   if (run_.now.mono_ms < next_ms_) return;
-  const auto record = disk_.dots.extend(run_.clock.last(), run_.now.wall_ms, effects_.saved_in() == run_.round());
+  auto record = disk_.dots.extend(run_.clock.last(), run_.now.wall_ms, /*is_saving=*/false);
+  const bool is_awaited = record.has_value();  // the clock alone needs no sync of its own
+  if (!record && effects_.saved_in() == run_.round()) record = disk_.dots.extend(run_.clock.last(), run_.now.wall_ms);
   if (!record) return;
   const auto origin = run_.new_id();
   effects_.on_save_failure(origin, [this](const Error&) {
@@ -14,7 +16,7 @@ void DotReservation::renew() {
     next_ms_ = run_.now.mono_ms + kSaveAgainMs;
   });
   effects_.save(origin, {.meta = *record});
-  effects_.after_sync(origin, [this, record = *record] { disk_.dots.reserved(record); });
+  if (is_awaited) effects_.after_sync(origin, [this, record = *record] { disk_.dots.reserved(record); });
 }
 
 }  // namespace kinfs::cluster

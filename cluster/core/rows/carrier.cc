@@ -68,7 +68,7 @@ void Carrier::take(const Message& message, HandOver part) {
       if (!journal_.left().has_own_entry(key)) journal_.left().add(message.from, batch.add_hints.back());
     }
   }
-  for (const auto& [key, row] : batch.rows) journal_.note_change(key, disk_.row(key).value_or(Row()), row);
+  for (const auto& [key, row] : batch.rows) journal_.shrunk().note_change(key, disk_.row(key).value_or(Row()), row);
   replica_.save_rows(origin, to, /*sync=*/true, std::move(batch), nullptr);
 }
 

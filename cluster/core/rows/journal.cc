@@ -15,25 +15,6 @@ Result<void> Journal::start() {
   return notes_.spared.start();
 }
 
-void Journal::note_change(const RowKey& key, const Row& before, const Row& after) {
-  if (!ring_.roams() || !before.has_blocks() || run_.bug(PlantedBug::kForgetShrunk)) return;
-  const auto* rule = backlog_.withholding.rule();
-  if (after.has_blocks() && (rule == nullptr || !rule->shrinks(key, before, after))) return;
-  Batch mark;
-  backlog_.keep_hint(mark, kShrunk, key);
-  effects_.save(run_.new_id(), std::move(mark));
-}
-
-void Journal::drop_marks() {
-  constexpr std::size_t kAtOnce = 1024;
-  const auto& store = disk_.store;
-  if (store.hint_count(kShrunk) == 0 || store.hint_count(kJournal) + store.hint_count(kWithheld) != 0) return;
-  if (!effects_.is_carried_out() || run_.now.mono_ms < release_ms_) return;
-  const auto origin = run_.new_id();
-  effects_.on_save_failure(origin, [this](const Error&) { release_ms_ = run_.now.mono_ms + kSaveAgainMs; });
-  effects_.save(origin, {.drop_hints = store.hints(kShrunk, 0, kAtOnce).value_or(std::vector<Hint>())});
-}
-
 /// Looks at some withheld rows. Those that need not stay any more return to their places in the journal.
 void Journal::release_withheld() {
   constexpr std::size_t kAtOnce = 32, kReturningAtOnce = 1024;
@@ -66,7 +47,7 @@ void Journal::release_withheld() {
 }
 
 void Journal::tick() {
-  drop_marks();
+  shrunk_.tick();
   release_withheld();
   notes_.spared.tick();
   if (notes_.left.tick()) {

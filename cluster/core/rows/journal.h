@@ -22,8 +22,7 @@ class Journal : Uses<Run, const Ring, const OwnDisk, Backlog, Effects, Network> 
   Result<void> start();
   SparedBlocks& spared() { return spared_; }
   LeftEntries& left() { return left_; }
-  /// A write is about to change that row. Saves a mark if the row loses most of its blocks.
-  void note_change(const RowKey& key, const Row& before, const Row& after);
+  ShrunkRows& shrunk() { return shrunk_; }
   void tick();
   /// Whether nothing is under way, and nothing can be sent.
   bool idle() const;
@@ -31,14 +30,14 @@ class Journal : Uses<Run, const Ring, const OwnDisk, Backlog, Effects, Network> 
   void add_to(CatchUp& state) const;
 
  private:
-  void drop_marks();
   void release_withheld();
   void choose_carriers();
 
   const SaveWatch& saves_;
   SparedBlocks spared_{{run_, ring_, disk_, backlog_, effects_}};
   LeftEntries left_{{run_, ring_, disk_, backlog_, effects_, net_}, spared_};
-  JournalNotes notes_{spared_, left_};
+  ShrunkRows shrunk_{{run_, ring_, disk_, backlog_, effects_}};
+  JournalNotes notes_{spared_, left_, shrunk_};
   JournalSender home_{{run_, ring_, disk_, backlog_, effects_, net_}, saves_, notes_, std::nullopt};
   std::map<NodeId, JournalSender> carriers_;
   bool was_on_trip_ = false;  // see Ring::needs_carriers()

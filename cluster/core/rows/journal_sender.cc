@@ -148,21 +148,19 @@ void JournalSender::send_blocks() {
   }
   if (blocks_.empty()) blocks_after_ = 0;
   if (blocks_after_ == kNoMoreBlocks) return;
-  const auto begin = [this](const BlockHint& hint) {
-    if (!is_under_way(hint)) carrier_ ? offer_block(hint) : send_block(hint);
-  };
-  while (blocks_.size() < kMostBlocks && (carrier_ || is_open())) {
-    const auto hint = passing_.take_block();
-    if (!hint) break;
-    if (disk_.store.hint_sequence(kJournal, hint->key) == hint->sequence && !is_confirmed(hint->sequence)) begin(*hint);
-  }
   const auto page = unsent_blocks(blocks_after_, kMostBlocks - blocks_.size());
   if (!page) return;
   if (page->empty() && blocks_.empty()) window_.restart();
-  for (const auto& hint : *page) {
-    if (!carrier_ && !is_open()) break;
-    blocks_after_ = hint.sequence;
-    begin(hint);
+  for (auto next = page->begin(); blocks_.size() < kMostBlocks && (carrier_ || is_open());) {
+    auto hint = passing_.take_block();
+    if (hint && (disk_.store.hint_sequence(kJournal, hint->key) != hint->sequence || is_confirmed(hint->sequence)))
+      continue;
+    if (!hint && next == page->end()) break;
+    if (!hint) {
+      hint = *next++;
+      blocks_after_ = hint->sequence;
+    }
+    if (!is_under_way(*hint)) carrier_ ? offer_block(*hint) : send_block(*hint);
   }
 }
 
@@ -247,7 +245,13 @@ void JournalSender::send_rows() {
     return;
   }
   std::vector<std::uint32_t> writes;
-  for (std::uint32_t i = 0; i < part.writes.size(); ++i) writes.insert(writes.end(), part.writes[i].rows.size(), i);
+  for (std::uint32_t i = 0; i < part.writes.size(); ++i) {
+    const auto& write = part.writes[i];
+    writes.insert(writes.end(), write.rows.size(), i);
+    for (const auto& [sort_key, row] : write.rows) {
+      if (!carrier_) notes_.shrunk.note_sent({write.volume, write.partition_key, sort_key}, row);
+    }
+  }
   was_full_ = is_full(part);
   next_rows_ms_ = run_.now.mono_ms + (was_full_ ? 0 : kGatherMs);
   last_row_bytes_ = part.bytes;
@@ -325,7 +329,6 @@ void JournalSender::take_openings(std::size_t limit, Part& part) {
 /// Rows of one put have numbers without a gap (PutCoordinator::hint). So have all withheld rows of old data.
 JournalSender::Put JournalSender::read_put(const std::vector<Hint>& page, std::size_t& at) const {
   Put put{{page[at].key.volume, page[at].key.partition_key, {}}};
-  const bool has_marks = disk_.store.hint_count(kShrunk) != 0;
   bool leaves_a_version = false;
   do {
     const auto& hint = page[at++];
@@ -336,7 +339,7 @@ JournalSender::Put JournalSender::read_put(const std::vector<Hint>& page, std::s
       continue;
     }
     put.has_blocks |= row->has_blocks();
-    put.is_removal |= has_marks && disk_.store.has_hint(kShrunk, hint.key);
+    put.is_removal |= notes_.shrunk.has(hint.key, *row);
     leaves_a_version |= row->is_live();
     put.write.rows.emplace_back(hint.key.sort_key, std::move(*row));
     put.hints.push_back(hint);

@@ -16,8 +16,8 @@
 // files are written several times in a row, and go once. After a full batch, the next one waits for neither.
 //
 // A row goes after the blocks that were put before it. A *removal* is a put that leaves no version, or that takes
-// most blocks from a row (kShrunk). It also waits for later blocks that are slow to go: the removed data may live on in
-// a row that has changed again, and stands behind these blocks now.
+// most blocks from a row (shrunk_rows.h). It also waits for later blocks that are slow to go: the removed data may live
+// on in a row that has changed again, and stands behind these blocks now.
 //
 // A row stands where it changed last, and the rights of a folder change with its time. So a guard (withholding.h) is
 // also sent *ahead* of its entry, before the first row that it guards. No row passes a guard.
@@ -46,6 +46,7 @@
 #include "cluster/core/rows/opening_queue.h"
 #include "cluster/core/rows/passing_files.h"
 #include "cluster/core/rows/save_watch.h"
+#include "cluster/core/rows/shrunk_rows.h"
 
 namespace kinfs::cluster {
 
@@ -53,6 +54,7 @@ namespace kinfs::cluster {
 struct JournalNotes {
   SparedBlocks& spared;
   LeftEntries& left;
+  ShrunkRows& shrunk;
   /// Whether that carrier has taken the block with that number.
   std::function<bool(NodeId, std::uint64_t)> has_carried;
 };

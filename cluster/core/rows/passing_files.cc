@@ -51,6 +51,8 @@ void PassingFiles::add(Put put, std::vector<BlockHint> blocks) {
 }
 
 std::optional<BlockHint> PassingFiles::take_block() {
+  constexpr std::uint32_t kTurns = 4;
+  if (++turns_ % kTurns == 0) return std::nullopt;
   File* next = nullptr;
   for (auto& [first, file] : files_) {
     if (file.taken < file.blocks.size() && (next == nullptr || file.blocks.size() < next->blocks.size())) next = &file;

@@ -35,7 +35,8 @@ class PassingFiles {
 
   /// Does nothing if the put is in the list. If the list is full, its largest file goes.
   void add(Put put, std::vector<BlockHint> blocks);
-  /// Returns the next block to send; nullopt if all have had their turn.
+  /// Returns the next block to send. Returns nullopt if all have had their turn, and for each fourth call, so that the
+  /// large file goes on while a small one is saved again and again.
   std::optional<BlockHint> take_block();
   /// Takes a put out of the list whose blocks have had their turn, and are not under way any more.
   std::optional<Put> take_put(const std::function<bool(const BlockHint&)>& is_under_way);
@@ -52,6 +53,7 @@ class PassingFiles {
     std::size_t taken = 0;
   };
   std::map<std::uint64_t, File> files_;  // by Put::first
+  std::uint32_t turns_ = 0;
 };
 
 }  // namespace kinfs::cluster

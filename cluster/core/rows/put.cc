@@ -260,7 +260,7 @@ Result<PutCoordinator::Made> PutCoordinator::make_versions(const PutRequest& req
     }
     const auto is_foreseen = [](const Version& one, const Dot& dot) { return one.dot == Dot{} || one.dot == dot; };
     if (!std::ranges::equal(put.add, result->added, is_foreseen)) disk_.changes.note_change(key);
-    journal_.note_change(key, *stored, row);
+    journal_.shrunk().note_change(key, *stored, row);
     if (!run_.bug(PlantedBug::kSendMidSave)) saves_.note(key, stored->is_live(), row.is_live(), run_.now.mono_ms);
     if (row != *stored) made.changed.emplace_back(put.sort_key, row);
     made.states.emplace_back(put.sort_key, std::move(row));

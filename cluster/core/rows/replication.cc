@@ -183,7 +183,8 @@ void Replication::ask_keeper(UnderWay& op, NodeId keeper) {
 void Replication::ask(UnderWay& op, NodeId node, std::vector<NodeId> hint_for) {
   const bool has_own_body = op.plan.body_for_owner && votes(op.plan.quorums, node);
   auto body = has_own_body ? op.plan.body_for_owner(/*is_whole=*/false) : op.plan.body(hint_for);
-  CallTerms terms{.id = op.plan.id, .wait_ms = ring_.timeout_ms(node)};
+  CallTerms terms{.id = op.plan.id};
+  if (!contains(op.plan.needs_one_of, node)) terms.wait_ms = ring_.timeout_ms(node);  // else it waits for a slow disk
   auto then = std::bind_front(&Replication::answered, this, op.plan.id, std::move(hint_for));
   if (auto* block = std::get_if<WriteBlock>(&body))
     return net_.block_sender.send(op.pending, node, std::move(*block), std::move(terms), std::move(then));

@@ -7,7 +7,8 @@
 namespace kinfs::cluster {
 namespace {
 
-// The record on disk is renewed at least this often. So a start after a crash has forgotten less than this of the age.
+// The record on disk is renewed at least this often while anything is saved. So no block here is later by more than
+// this than the age at a start after a crash.
 constexpr std::uint64_t kForgottenAgeMs = DotSource::kClockAheadMs;
 constexpr std::uint64_t kMostSentStepMs = 500, kSentStepsPerTime = 64;
 constexpr Hlc kNever{std::numeric_limits<std::uint64_t>::max()};
@@ -23,7 +24,8 @@ void Contacts::start(NodeMeta& meta, bool is_new) {
   for (auto& [node, contact] : book_.members) {
     if (contact.left != Contact::kPresent) continue;
     contact.left = next_departure();
-    contact.left_clock = std::max(contact.left_clock, run_.clock.last());  // above all that the last run has seen
+    // Above all that the last run has seen. Its reservation of the clock is as old as its last save.
+    contact.left_clock = std::max({contact.left_clock, run_.clock.last(), Hlc::from_ms(run_.now.wall_ms)});
     if (disk_.dots.nothing_lost()) continue;
     // The member may have the only copy of a version that this disk has lost, and none of its blocks.
     const auto from = earlier_by(disk_.age_ms(), run_.config.reclaim_after_ms);

@@ -13,7 +13,8 @@ std::int64_t PastCalendar::advance(std::int64_t wall_ns, std::int64_t most_ns) {
   const auto before_ns = latest_ns_;
   latest_ns_ = std::clamp(wall_ns - lag_ns_, before_ns, before_ns + most_ns);
   lag_ns_ = std::max<std::int64_t>(0, wall_ns - latest_ns_);
-  is_unsaved_ |= latest_ns_ / fs::kDayNs != before_ns / fs::kDayNs;  // seldom, so that an idle disk can sleep
+  const auto save_each_ns = std::max(most_ns, fs::kHourNs);  // seldom, so that an idle disk can sleep
+  is_unsaved_ |= latest_ns_ / save_each_ns != before_ns / save_each_ns;
   return wall_ns - lag_ns_;
 }
 

@@ -52,16 +52,16 @@ TEST(StatusJson, EachReleasedFieldIsReadAndWrittenAgain) {
   auto again = json_of(status_from(released).value());
   for (const auto* added : {"forks", "copies", "lost_files", "backups", "unsent", "not_compared_with"})
     again.erase(added);
-  for (const auto* added : {"last_seen_age_s", "has_all_files"}) again["hosts"][1].erase(added);
+  for (const auto* added : {"last_seen_age_s", "has_all_files", "round_trip_ms"}) again["hosts"][1].erase(added);
   for (const auto* added : {"evictions", "evicted_still_here", "files_in_use", "files_to_come", "files_stuck",
-                            "unread_folders", "behind_ms"})
+                            "unread_folders", "behind_ms", "metered"})
     again["own_copy"].erase(added);
   EXPECT_EQ(again.dump(), released.dump());
 }
 
 TEST(StatusJson, ALostHostWithTheNameOfThisOneKeepsItsFields) {
   auto told = Json::parse(kReleasedStatus);
-  told["hosts"][1].update({{"name", "a"}, {"last_seen_age_s", 1}, {"has_all_files", true}});
+  told["hosts"][1].update({{"name", "a"}, {"last_seen_age_s", 1}, {"has_all_files", true}, {"round_trip_ms", 20}});
   EXPECT_EQ(json_of(status_from(told).value())["hosts"].dump(), told["hosts"].dump());
 }
 
