@@ -243,6 +243,7 @@ void Node::tick(Time now) {
   node.volumes.tick();
   node.transition.tick();
   node.horizon.tick();
+  node.reservation.tick();
   node.background_sync.tick();
   if (!node.disk.dots.lacks_blocks() || !node.membership.is_alone()) return;
   // No other host has what is missing here.
@@ -261,7 +262,6 @@ Result<bool> Node::meet(NodeId inviter) { return parts_->inviter.meet(inviter); 
 std::vector<Effect> Node::take_effects() {
   auto& node = *parts_;
   const auto take = [&] {
-    node.reservation.renew();
     while (const auto refused = node.effects.take_refusal()) save_failed(refused.key(), refused.mapped(), node.run.now);
     return node.effects.take();
   };

@@ -59,9 +59,6 @@ class CommitTest : public CoreTest {
 };
 
 TEST_F(CommitTest, TheCoordinatorSyncsOnceAndMeanwhileSendsOneMessageToEachOwner) {
-  put("first", {}, {version("it changes the host's record of its dots")});
-  finish_syncs();
-  sent.clear();
   store_base();
   commit(patched());
   EXPECT_EQ(unsynced.size(), 1U);

@@ -96,8 +96,8 @@ TEST_F(CoreTest, AReservationThatCouldNotBeSavedIsTriedAgain) {
   start();
   Row shown;
   shown.context.add(Dot{config.self, disk.meta()->value().counter_floor + 1'000'000});
-  disk.full = true;
   EXPECT_EQ(code_of(put("a", shown, {version("v")})), Errc::kBusy);
+  disk.full = true;
   tick();
   disk.full = false;
   EXPECT_EQ(code_of(put("a", {}, {version("v")})), Errc::kBusy);

@@ -4,11 +4,10 @@
 
 namespace kinfs::cluster {
 
-void DotReservation::renew() {
+void DotReservation::tick() {
+  const bool is_saving = effects_.saved_in() >= std::exchange(ticked_in_, run_.round());
   if (run_.now.mono_ms < next_ms_) return;
-  auto record = disk_.dots.extend(run_.clock.last(), run_.now.wall_ms, /*is_saving=*/false);
-  const bool is_awaited = record.has_value();  // the clock alone needs no sync of its own
-  if (!record && effects_.saved_in() == run_.round()) record = disk_.dots.extend(run_.clock.last(), run_.now.wall_ms);
+  const auto record = disk_.dots.extend(run_.clock.last(), run_.now.wall_ms, is_saving);
   if (!record) return;
   const auto origin = run_.new_id();
   effects_.on_save_failure(origin, [this](const Error&) {
@@ -16,7 +15,7 @@ void DotReservation::renew() {
     next_ms_ = run_.now.mono_ms + kSaveAgainMs;
   });
   effects_.save(origin, {.meta = *record});
-  if (is_awaited) effects_.after_sync(origin, [this, record = *record] { disk_.dots.reserved(record); });
+  effects_.after_sync(origin, [this, record = *record] { disk_.dots.reserved(record); });
 }
 
 }  // namespace kinfs::cluster

@@ -13,11 +13,12 @@ class DotReservation : Uses<Run, OwnDisk, Effects> {
  public:
   explicit DotReservation(Uses shared) : Uses(shared) {}
   /// Saves the next reservation when the present one runs low. Tries again later when the disk does not take it.
-  /// Call it at the end of each round. The clock alone needs one only beside another save, so an idle disk can sleep.
-  void renew();
+  /// The clock alone needs one only beside other saves, so an idle disk can sleep. Call it after Horizon::tick().
+  void tick();
 
  private:
   std::int64_t next_ms_ = 0;  // no attempt before this time
+  std::uint64_t ticked_in_ = 0;  // the round of the last tick
 };
 
 }  // namespace kinfs::cluster

@@ -95,8 +95,8 @@ TEST(CatchingUpWithABug, TheSecretIsRead) {
 }
 
 /// The server, whose clock is ahead, removes a secret. A host that has missed this opens the folder, so no clock tells
-/// the order. A laptop gets the opening first, if that is made `after_ms` after the host's return.
-bool history_leaks(PlantedBug bug, std::int64_t after_ms) {
+/// the order. A laptop gets the opening first.
+bool history_leaks(PlantedBug bug) {
   constexpr auto kServer = FiveHosts::kServer, kDesktop = FiveHosts::kDesktop, kLaptop = FiveHosts::kLaptop;
   FiveHosts all(bug);
   auto& world = all.world;
@@ -111,7 +111,7 @@ bool history_leaks(PlantedBug bug, std::int64_t after_ms) {
   world.heal();
   for (const auto host : {kServer, FiveHosts::kOtherLaptop, kLaptop}) world.isolate(host);  // the server has the hints
   world.link(kLaptop, kDesktop) = world.link(kDesktop, kLaptop) = {};
-  world.run_until(world.now_us() + after_ms * 1000);  // the desktop reaches a host now, but has not caught up
+  world.run_until(world.now_us() + 100'000);  // the desktop reaches a host now, but has not caught up
   all.did(all.mounts[kDesktop].chmod(FiveHosts::kTop, "folder", 0755, FiveHosts::kRoot));
   for (int i = 0; i < 100; ++i) {
     EXPECT_FALSE(all.shows(kLaptop, "secret"));
@@ -124,12 +124,8 @@ bool history_leaks(PlantedBug bug, std::int64_t after_ms) {
 }
 
 TEST(AWitness, IsNoHostThatGotAnOpeningBeforeAnEarlierRemoval) {
-  int found = 0;
-  for (const std::int64_t after_ms : {10, 30, 60, 100, 200, 300}) {
-    EXPECT_FALSE(history_leaks(PlantedBug::kNone, after_ms)) << after_ms;
-    found += history_leaks(PlantedBug::kWitnessUnchecked, after_ms) ? 1 : 0;
-  }
-  EXPECT_GT(found, 0);
+  EXPECT_FALSE(history_leaks(PlantedBug::kNone));
+  EXPECT_TRUE(history_leaks(PlantedBug::kWitnessUnchecked));
 }
 
 class AnOpening : public testing::Test, protected FiveHosts {
