@@ -83,6 +83,8 @@ Task<Result<LateFiles::End>> LateFiles::follow(Facts marker) {
     if (!row) co_return pass(std::move(row));
     end.row = *row;
     end.file = find_file(*end.row, marker);
+    // A sibling that was left there, and has not come by this move, is a file of its own.
+    if (end.file && end.file->left && !has_seen_content(end.file->facts, marker)) end.file.reset();
     if (end.file) end.clock = std::max(end.clock, end.file->facts.placed);
     const auto* next = end.file ? nullptr : find_move(end.row->view, marker);
     if (next == nullptr || !passed.insert(end.at).second) co_return end;

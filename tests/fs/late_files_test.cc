@@ -278,5 +278,28 @@ TEST_F(LateEdits, AFileThatComesBackBesideASiblingStaysDespiteAWrongClock) {
   everywhere("f", "new");
 }
 
+TEST_F(LateEdits, ASiblingThatWasLeftIsNotTakenForTheFileThatHasPassedItsName) {
+  for (const auto* name : {"f", "g"}) MUST(a.write(name, "one,"));
+  later();
+  cut(c);
+  for (const auto* name : {"f", "g"}) {
+    append(a, name, "a,");
+    append(c, name, "c,");
+  }
+  heal();
+  const auto text = a.read("f");
+  (void)a.read("g");
+  MUST(a.rm("g"));  // its sibling keeps the markers of that name
+  for (const auto& [from, to] : {std::pair("f", "g"), {"g", "f"}, {"f", "h"}}) MUST(a.mv(from, to));
+  MUST(a.write("f", "another file"));
+  MUST(a.rm("f"));
+  MUST(a.mv("h", "g"));
+  const auto names = a.ls();
+  mend();
+  later();
+  EXPECT_EQ(b.ls(), names);
+  everywhere("g", text);
+}
+
 }  // namespace
 }  // namespace kinfs::fs::test
