@@ -83,8 +83,6 @@ Task<Result<LateFiles::End>> LateFiles::follow(Facts marker) {
     if (!row) co_return pass(std::move(row));
     end.row = *row;
     end.file = find_file(*end.row, marker);
-    // A sibling that was left there, and has not come by this move, is a file of its own.
-    if (end.file && end.file->left && !has_seen_content(end.file->facts, marker)) end.file.reset();
     if (end.file) end.clock = std::max(end.clock, end.file->facts.placed);
     const auto* next = end.file ? nullptr : find_move(end.row->view, marker);
     if (next == nullptr || !passed.insert(end.at).second) co_return end;
@@ -237,7 +235,7 @@ Task<Result<LateFiles::Moved>> LateFiles::bring_together(RowId at, RowPtr row, s
     return std::pair(a.file.has_value(), a.clock) < std::pair(b.file.has_value(), b.clock);
   });
   for (const auto& end : ends) {
-    if (end.at == last.at || !end.file || end.at == at) continue;
+    if (end.at == last.at || !end.file || end.file->left || end.at == at) continue;
     auto copies = co_await copy(*end.file, last);
     if (!copies) co_return pass(std::move(copies));
     Moved moved;
