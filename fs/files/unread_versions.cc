@@ -105,8 +105,8 @@ Task<Result<Unit>> UnreadVersions::put_back(RowId at, Gone gone, EventId read) {
     Step step{.undone = {facts_of(*marker).self}, .placed = Hlc{marker->hlc.value + 1}};
     // Neither must a sibling that the removal has chosen in its place (fs/merge/choice.h).
     for (const auto& one : (*row)->view.names) {
-      if (one.facts.descends_from(unread.facts.self) && !one.facts.recent.empty())
-        step.undone.push_back(one.facts.recent.front());
+      const bool is_chosen = one.facts.descends_from(unread.facts.self) && !one.facts.has_seen(unread.facts.self);
+      if (is_chosen && !one.facts.recent.empty()) step.undone.push_back(one.facts.recent.front());
     }
     auto version = rows.version(*row, dots, &unread, entry, step);
     version.host = unread.version.host;

@@ -122,6 +122,19 @@ TEST_F(Unread, ASaveByARemoval) {
   EXPECT_TRUE(texts() == (Texts{"mine", large}));
 }
 
+TEST_F(Unread, AVersionThatComesBackHidesNoLaterEditOfIt) {
+  read_and_miss_an_edit();
+  ASSERT_EQ(c.read("f"), "unread");
+  cut(c);
+  MUST(c.write("f", "late"));
+  MUST(cluster.wait(c.fs.setattr(c.stat("f").value().node, Change{.mode = 0664}, 0, c.caller)));
+  MUST(a.rm("f"));
+  heal();
+  MUST(a.write("~new.tmp", "mine"));
+  MUST(a.mv("~new.tmp", "f"));
+  EXPECT_EQ(texts(), (Texts{"late", "mine"}));
+}
+
 TEST_F(Unread, ASaveByARemovalBesideAnOlderSibling) {
   EXPECT_EQ(c.read("f"), "base");
   MUST(b.write("f", "other"));
