@@ -24,8 +24,8 @@ void Contacts::start(NodeMeta& meta, bool is_new) {
   for (auto& [node, contact] : book_.members) {
     if (contact.left != Contact::kPresent) continue;
     contact.left = next_departure();
-    // Above all that the last run has seen. Its reservation of the clock is as old as its last save.
-    contact.left_clock = std::max({contact.left_clock, run_.clock.last(), Hlc::from_ms(run_.now.wall_ms)});
+    // A minute after the last save of that run. With the present time, no inventory since then would count as later.
+    contact.left_clock = std::max(contact.left_clock, run_.clock.last());
     if (disk_.dots.nothing_lost()) continue;
     // The member may have the only copy of a version that this disk has lost, and none of its blocks.
     const auto from = earlier_by(disk_.age_ms(), run_.config.reclaim_after_ms);
