@@ -113,11 +113,13 @@ class Conflicts(OnADesktop):
 class SilentMounts(OnADesktop):
     def test_a_mount_that_does_not_answer_is_named_once(self):
         self.log_out()
-        self.lab.lab("kill", 1, "--daemon")
+        for host in (1, 2):  # else the mount goes on through the other daemon
+            self.lab.lab("kill", host, "--daemon")
         self.log_in(stderr=self.enterContext(open(self.home + "/said", "wb")))
         complaint = f"no notices for {self.lab.at(1)} until it answers".encode()
         wait_until(lambda: complaint in read(self.home + "/said"), 40, lambda: read(self.home + "/said"))
-        self.lab.lab("start", 1)
+        for host in (1, 2):
+            self.lab.lab("start", host)
         self.make_conflicts("afterwards")
         self.notice("afterwards")
         self.assertEqual(read(self.home + "/said").count(complaint), 1)
