@@ -161,7 +161,9 @@ bool store_small_files(const std::string& path) {
   for (std::uint64_t first = 1; first <= 4; ++first) {
     const auto store = RocksStore::open(path);
     for (auto i = first; i <= kSmallFiles; i += 4) {
-      if (!store || !(*store)->apply(one_row(i, noise))) return false;
+      // A compaction may take the room for a moment.
+      const auto is_stored = [&] { return (*store)->apply(one_row(i, noise)).has_value(); };
+      if (!store || (!is_stored() && !tend_until(**store, is_stored))) return false;
     }
   }
   return true;
