@@ -29,7 +29,9 @@ std::optional<std::uint64_t> next_pacing_rate(const LineSample& line, std::int64
   const auto target_us = now_ms % kEmptyQueueEachMs < kEmptyQueueMs ? 0 : kTargetUs;
   const auto off =
       static_cast<double>(target_us - queue_us) / static_cast<double>(kCorrectUs + 2 * line.shortest_round_trip_us);
-  const auto wanted = static_cast<std::uint64_t>(static_cast<double>(line.delivery_rate) * std::max(1 + off, 0.5));
+  // After a pause, a modem lets the first packets through at once. Their rate is not that of the line.
+  const auto delivered = std::min(line.delivery_rate, off > 0 ? line.pacing_rate.value_or(kNoLimit) : kNoLimit);
+  const auto wanted = static_cast<std::uint64_t>(static_cast<double>(delivered) * std::max(1 + off, 0.5));
   // One odd sample must not move the rate in the wrong direction.
   const auto before = line.pacing_rate.value_or(wanted);
   return std::max(off > 0 ? std::max(before, wanted) : std::min(before, wanted), kLeastRate);

@@ -113,6 +113,7 @@ class Modem(WithLaptop):
         port = f"port{self.near[0].number}"
         self.hosts.at_switch("tc", "qdisc", "add", "dev", port, "root", "tbf", "rate", f"{8 * rate}bit", "burst", "4k",
                              "latency", "1s")
+        self.enterContext(long_line(self.hosts, laptop, 0.02))  # without any distance, TCP sends 64 KiB at once
         laptop.must("ip", "route", "add", self.near[0].address, "dev", "eth0", "congctl", "cubic")
         self.restart(laptop)
         before = bytes_sent(laptop)

@@ -69,6 +69,10 @@ TEST(Pacing, TheQueueEmptiesEachMinuteSoThatTheKernelKnowsTheLine) {
 
 TEST(Pacing, ALineWithoutAQueueIsNotPaced) { EXPECT_FALSE(next_pacing_rate({30'000, 200, 100'000'000, {}}, 5000)); }
 
+TEST(Pacing, ABurstAfterAPauseIsNotTakenForTheLine) {
+  EXPECT_LT(next_pacing_rate({30'000, 20'000, 40'000'000, 500'000}, 5000), 600'000U);
+}
+
 TEST(Pacing, AQueueThatOthersFillDoesNotStopTheConnection) {
   std::optional<std::uint64_t> rate;
   for (int step = 0; step < 100; ++step) rate = next_pacing_rate({900'000, 20'000, rate.value_or(500'000), rate}, 5000);
