@@ -24,7 +24,7 @@ void Contacts::start(NodeMeta& meta, bool is_new) {
   for (auto& [node, contact] : book_.members) {
     if (contact.left != Contact::kPresent) continue;
     contact.left = next_departure();
-    // A minute after the last save of that run. With the present time, no inventory since then would count as later.
+    // The reserved clock is up to a minute after the last save. The wall clock would hide all inventories since then.
     contact.left_clock = std::max(contact.left_clock, run_.clock.last());
     if (disk_.dots.nothing_lost()) continue;
     // The member may have the only copy of a version that this disk has lost, and none of its blocks.

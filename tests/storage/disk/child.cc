@@ -161,9 +161,9 @@ bool store_small_files(const std::string& path) {
   for (std::uint64_t first = 1; first <= 4; ++first) {
     const auto store = RocksStore::open(path);
     for (auto i = first; i <= kSmallFiles; i += 4) {
-      // A compaction may take the room for a moment.
-      const auto is_stored = [&] { return (*store)->apply(one_row(i, noise)).has_value(); };
-      if (!store || (!is_stored() && !tend_until(**store, is_stored))) return false;
+      bool is_stored = false;  // a busy machine may refuse it for a moment
+      const auto stores = [&] { return is_stored = is_stored || (*store)->apply(one_row(i, noise)).has_value(); };
+      if (!store || !tend_until(**store, stores)) return false;
     }
   }
   return true;

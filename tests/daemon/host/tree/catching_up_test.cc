@@ -98,7 +98,7 @@ TEST(CatchingUpWithABug, TheSecretIsRead) {
 /// the order. A laptop gets the opening first.
 bool history_leaks(PlantedBug bug) {
   constexpr auto kServer = FiveHosts::kServer, kDesktop = FiveHosts::kDesktop, kLaptop = FiveHosts::kLaptop;
-  FiveHosts all(bug, /*seed=*/6);  // with others, the removal gets there first
+  FiveHosts all(bug, /*seed=*/6);  // the order of arrivals depends on it; few give the one above
   auto& world = all.world;
   const auto folder = all.make_folder(FiveHosts::kTop, "folder", 0700);
   for (const auto* name : {"secret", "shared"}) all.did(all.mounts[kServer].save(folder, name, name, FiveHosts::kRoot));
