@@ -173,8 +173,11 @@ bool is_part_of(const Group& older, const Group& newer) {
   if (!older.has_parts() || newer.latest().entry.unreadable) return false;
   const auto replaces = [&](const Group& a, const Group& b) {
     const auto is_seen = [&](const Part* member) {
-      return std::any_of(b.members.begin(), b.members.end(),
-                         [&](const Part* other) { return has_seen_content(other->facts, member->facts); });
+      return std::ranges::any_of(b.members, [&](const Part* other) {
+        // Equal bytes are one version, so the undoing that has brought one of them back protects all.
+        const auto is_protected = [&](const Part* equal) { return other->facts.is_from_undone(equal->facts); };
+        return has_seen_content(other->facts, member->facts) && std::ranges::none_of(a.members, is_protected);
+      });
     };
     const auto* logged = with_log(a.members);
     return logged != nullptr ? is_seen(logged) : std::ranges::any_of(a.members, is_seen);

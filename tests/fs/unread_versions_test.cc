@@ -149,6 +149,23 @@ TEST_F(Unread, ASaveByARemovalBesideAnOlderSibling) {
   EXPECT_EQ(texts(), (Texts{"mine", "other", "unread"}));
 }
 
+TEST_F(Unread, TwoHostsSaveOverItApartBesideAnOlderSibling) {
+  EXPECT_EQ(c.read("f"), "base");
+  MUST(b.write("f", "other"));
+  later();
+  MUST(c.write("f", "read"));
+  later();
+  for (auto* host : {&a, &b}) EXPECT_EQ(host->read("f"), "read");
+  MUST(c.write("f", "unread"));
+  later();
+  cut(b);
+  save_as_word_does("by renames");
+  MUST(b.rm("f"));
+  MUST(b.write("f", "by a removal"));
+  heal();
+  EXPECT_EQ(texts(), (Texts{"by renames", "by a removal", "other", "unread"}));
+}
+
 TEST_F(Unread, ItsRemovalLaterTakesNoOtherSiblingAlong) {
   for (auto* host : {&a, &c}) EXPECT_EQ(host->read("f"), "base");
   MUST(b.write("f", "other"));
