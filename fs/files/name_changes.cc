@@ -155,7 +155,8 @@ Task<std::optional<NameChanges::Removed>> NameChanges::find_removed(NewDirectory
     if (!page) break;  // a host that is cut off from the last one's owners makes another one
     const auto& place = page->place.place;
     const auto* own = shared_.rows.known(id);
-    const bool was_removed = place.life.removed || place.life.mended != 0 || kept.contains(id);
+    // It may be back already without a name, if another host is in mkdir(2).
+    const bool was_removed = place.life != DirectoryPlace::Life{} || kept.contains(id);
     if (!was_removed || !place.is_at(directory.parent, directory.name) || own == nullptr) continue;
     if (!has_same_access(own->attributes, directory.attributes)) continue;
     const bool is_empty = page->complete && std::all_of(page->rows.begin(), page->rows.end(),

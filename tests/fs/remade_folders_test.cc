@@ -37,6 +37,12 @@ TEST_F(RemadeFolders, TheyAreFoundEachTime) {
   make_again(a);
 }
 
+TEST_F(RemadeFolders, AHostThatIsCutOffDuringAnotherMkdirFindsThem) {
+  before_put(1, [this] { cut(c); });
+  MUST(a.mkdir("project"));
+  make_again(c);
+}
+
 TEST_F(RemadeFolders, APrivateFolderIsAnotherOne) {
   MUST(cluster.wait(a.fs.mkdir(kRootNode, "project", 0700, a.caller)));
   MUST(a.mkdir("project/app"));
