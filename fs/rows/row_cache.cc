@@ -78,13 +78,16 @@ RowPtr RowCache::store(const RowId& id, Row row, const Source& source) {
   state->is_followed = !source.is_foreign && can_follow(id.directory, source.as_of);
   if (follows_ && !row.empty()) names_.add(id);
   if (slot) {
-    // An old state may have a version whose tombstone the owners have forgotten since.
-    const bool counts = (slot->is_followed && trust_.holds()) || FreshnessRules::is_recent(kept.asked, source.as_of);
+    // An old state may have a version whose tombstone the owners have forgotten since. That tombstone must go too,
+    // however often a program asks: it would hide its file after a restore.
+    const auto since = slot->row.is_grave() ? kept.ended : kept.asked;
+    const bool counts = (slot->is_followed && trust_.holds()) || FreshnessRules::is_recent(since, source.as_of);
     state->is_followed |= std::exchange(slot->is_followed, false) && counts;
     state->row = !counts || slot->row == row ? std::move(row) : merge(slot->row, row);
   } else {
     state->row = std::move(row);
   }
+  if (state->row.is_grave() && (!slot || slot->row != state->row)) kept.ended = fresh_.now();
   kept.asked = std::max(kept.asked, source.as_of);
   state->as_of = kept.asked > kept.heard ? kept.asked : kLongAgo;
   state->by_quorum = source.by_quorum;

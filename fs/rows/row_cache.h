@@ -99,6 +99,7 @@ class RowCache {
     RowPtr state;
     Moment asked;  // for the latest answer in `state`
     Moment heard;  // of the last change
+    Moment ended;  // when the row became the grave that it is
   };
   void touch(const DirectoryId& id);
   void outdate(Slot& slot);

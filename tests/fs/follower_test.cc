@@ -77,6 +77,21 @@ TEST_F(Following, AnOldRowWhoseTombstoneIsForgottenDoesNotComeBack) {
   EXPECT_TRUE(cache.store(at, Row{}, {{now_ms + 3'600'000}})->view.names.empty());
 }
 
+TEST_F(Hosts, AForgottenTombstoneHidesNoRestoredFileFromAProgramThatPolls) {
+  const RowId at{root_directory(), "f"};
+  MUST(b.write("f", "old"));
+  const auto old = *b.fs.shared().rows.known(at)->view.plain();
+  MUST(b.rm("f"));
+  for (int polls = 0; polls < 10; ++polls) {
+    if (polls == 5) cluster.lose_row({kVolumeHome, partition_key(at.directory), sort_key(at.name)});
+    EXPECT_FALSE(a.exists("f"));
+    later(400);
+  }
+  const std::vector revivals(1, Revival{.at = at, .entry = old.entry, .old = old.version});
+  MUST(cluster.wait(c.fs.reviver().put(revivals)));
+  EXPECT_EQ(a.read("f"), "old");
+}
+
 TEST_F(Hosts, RemovingALargeFolderInAnotherOrderFetchesFewPages) {
   constexpr int kFiles = 3000;
   for (int i = 0; i < kFiles; ++i) MUST(b.write(std::to_string(i), std::string(8000, 'x')));
