@@ -7,6 +7,14 @@
 #include "storage/model/record_codec.h"
 
 namespace kinfs::cluster {
+namespace {
+
+/// The pauses double, because a history keeps its blocks for weeks, and a laptop goes without them for as long.
+std::int64_t end_of_pause_ms(const Run& run, std::int64_t since_ms) {
+  return run.now.mono_ms + std::max<std::int64_t>(run.config.reclaim_after_ms, run.now.mono_ms - since_ms);
+}
+
+}  // namespace
 
 std::optional<SupersededBlocks::Trees> SupersededBlocks::trees_of(const Bytes& file_id, bool ignores_history) const {
   constexpr std::size_t kMostRefs = 1 << 16;  // it runs on the daemon's loop
@@ -91,21 +99,25 @@ Digest128 SupersededBlocks::digest_of_needs(const Bytes& file_id) const {
 }
 
 void SupersededBlocks::leave_out(const BlockKey& key) {
-  if (left_out_.empty()) forget_ms_ = run_.now.mono_ms + run_.config.reclaim_after_ms;
-  const auto [file, is_new] = left_out_.try_emplace(key.file_id);
-  if (is_new) file->second.trees = digest_of_needs(key.file_id);
-  file->second.partitions.insert(partition_of(key.volume, block_partition_key(key)));
+  const auto [entry, is_new] = left_out_.try_emplace(key.file_id);
+  auto& file = entry->second;
+  if (is_new) file = {.trees = digest_of_needs(key.file_id), .since_ms = run_.now.mono_ms};
+  if (file.partitions.empty()) file.until_ms = end_of_pause_ms(run_, file.since_ms);
+  file.partitions.insert(partition_of(key.volume, block_partition_key(key)));
 }
 
 std::set<std::uint16_t> SupersededBlocks::take_outdated() {
   std::set<std::uint16_t> out;
-  const bool are_old = run_.now.mono_ms >= forget_ms_;
-  if (std::exchange(saves_, disk_.changes.tree_saves()) == disk_.changes.tree_saves() && !are_old) return out;
-  std::erase_if(left_out_, [&](const auto& file) {
-    if (!are_old && file.second.trees == digest_of_needs(file.first)) return false;
-    out.insert(file.second.partitions.begin(), file.second.partitions.end());
-    return true;
-  });
+  const bool has_saves = std::exchange(saves_, disk_.changes.tree_saves()) != disk_.changes.tree_saves();
+  for (auto entry = left_out_.begin(); entry != left_out_.end();) {
+    auto& file = entry->second;
+    const bool is_due = run_.now.mono_ms >= file.until_ms;
+    // An entry stays for one more pause, in which a comparison may leave its blocks out again.
+    const bool goes = (is_due && file.partitions.empty()) || (has_saves && file.trees != digest_of_needs(entry->first));
+    if (goes || is_due) out.merge(std::exchange(file.partitions, {}));
+    if (is_due) file.until_ms = end_of_pause_ms(run_, file.since_ms);
+    entry = goes ? left_out_.erase(entry) : std::next(entry);
+  }
   return out;
 }
 

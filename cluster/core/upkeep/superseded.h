@@ -29,10 +29,11 @@ class SupersededBlocks : Uses<const Run, const Ring, const OwnDisk> {
   /// Whether this host fetches a block that is superseded on another one. True in doubt.
   bool wants(const BlockKey& key);
 
-  /// A comparison has left that block out, and will not look at it again.
+  /// A comparison has left that block out, and will not look at it again until take_outdated() says so.
   void leave_out(const BlockKey& key);
   bool has_left_out(const Bytes& file_id) const { return left_out_.contains(file_id); }
-  /// Returns the partitions with such blocks that may be needed by now, and forgets these blocks.
+  /// Returns the partitions with such blocks that may be needed by now, and forgets these blocks. That is so when the
+  /// versions of their file change, and else after pauses that double.
   std::set<std::uint16_t> take_outdated();
 
  private:
@@ -48,6 +49,8 @@ class SupersededBlocks : Uses<const Run, const Ring, const OwnDisk> {
   struct LeftOut {
     Digest128 trees{};
     std::set<std::uint16_t> partitions;
+    std::int64_t since_ms = 0;  // that the file has had `trees`
+    std::int64_t until_ms = 0;  // of this pause
   };
   /// Returns nullopt if the references are too many, or cannot be read. Those for other members only keep blocks from
   /// being erased, and are left out.
@@ -63,7 +66,6 @@ class SupersededBlocks : Uses<const Run, const Ring, const OwnDisk> {
   } referenced_;                       // as found last
   std::map<Bytes, LeftOut> left_out_;  // by file id
   std::uint64_t saves_ = 0;            // ChangeLog::tree_saves() at the last take_outdated()
-  std::int64_t forget_ms_ = 0;
 };
 
 }  // namespace kinfs::cluster

@@ -9,7 +9,8 @@ namespace {
 
 class CountedLines : public FiveHosts {
  public:
-  explicit CountedLines(PlantedBug bug = PlantedBug::kNone) : FiveHosts(bug) {
+  explicit CountedLines(PlantedBug bug = PlantedBug::kNone, std::uint32_t reclaim_after_ms = 3'600'000)
+      : FiveHosts(bug, 2, reclaim_after_ms) {
     world.on_send = [this](const cluster::Message& message) {
       const auto from = world.host_of(message.from), to = world.host_of(message.to);
       if (world.is_cut(from, to) || (from >= kLaptop) == (to >= kLaptop)) return;
@@ -17,7 +18,9 @@ class CountedLines : public FiveHosts {
       const auto* read = std::get_if<cluster::ReadBlockReply>(&message.body);
       const auto payload = write != nullptr ? write->payload() : read != nullptr ? read->bytes : nullptr;
       (from >= kLaptop ? up : down) += payload ? payload->size() : 0;
-      listings += std::holds_alternative<cluster::CompareItems>(message.body) ? 1 : 0;
+      const auto* list = std::get_if<cluster::CompareItems>(&message.body);
+      listings += list != nullptr ? 1 : 0;
+      block_listings += list != nullptr && list->kind == ItemKind::kBlock ? 1 : 0;
     };
   }
   Bytes noise(std::size_t bytes) {
@@ -95,7 +98,7 @@ class CountedLines : public FiveHosts {
 
   static constexpr std::size_t kPictureBytes = 512 << 10;
   static constexpr int kFilms = 12;
-  std::size_t up = 0, down = 0, listings = 0;
+  std::size_t up = 0, down = 0, listings = 0, block_listings = 0;
   std::vector<Bytes> pictures;
 };
 
@@ -117,6 +120,21 @@ TEST_F(FarLine, OnlyTheLastOfflineSaveTravelsAndComparisonsComeToRest) {
   EXPECT_EQ(versions.size(), pictures.size());
   take_laptop_away();
   EXPECT_TRUE(reads(kServer, "picture", pictures.back()));
+}
+
+TEST(OldVersions, AreNotListedAgainInEachComparison) {
+  constexpr std::int64_t kHour = 3600;
+  CountedLines all(PlantedBug::kNone, /*reclaim_after_ms=*/300'000);
+  all.save_offline();
+  all.wait(kHour);
+  std::size_t quiet_hours = 0;
+  for (int hour = 0; hour < 7; ++hour) {
+    all.block_listings = 0;
+    all.save(FiveHosts::kServer, "notes", std::to_string(hour));
+    all.wait(kHour);
+    quiet_hours += all.block_listings == 0 ? 1 : 0;
+  }
+  EXPECT_GE(quiet_hours, 2U);
 }
 
 TEST(ANewHost, GetsNoBlocksOfReplacedVersions) {

@@ -10,17 +10,17 @@ namespace kinfs::sim {
 
 class FiveHosts {
  public:
-  static constexpr std::size_t kServer = 0, kDesktop = 1, kLaptop = 3, kOtherLaptop = 4;
+  static constexpr std::size_t kServer = 0, kDesktop = 1, kThirdNearHost = 2, kLaptop = 3, kOtherLaptop = 4;
   static constexpr std::uint64_t kTop = fs::kRootNode;
   static constexpr fs::Caller kRoot{};
 
-  explicit FiveHosts(PlantedBug bug, std::uint64_t seed = 2)
+  explicit FiveHosts(PlantedBug bug, std::uint64_t seed = 2, std::uint32_t reclaim_after_ms = 3'600'000)
       : world({.seed = seed,
                .hosts = 5,
                .bug = bug,
                .spares_tails = false,
                .compare_interval_ms = 600'000,
-               .reclaim_after_ms = 3'600'000,
+               .reclaim_after_ms = reclaim_after_ms,
                .rule = kLatestRule,
                .roaming = 2,
                .has_files = true,
