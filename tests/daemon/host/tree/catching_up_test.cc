@@ -149,7 +149,22 @@ TEST_F(AnOpening, ShowsAtOnceOnANearHost) {
   EXPECT_TRUE(shows(kDesktop, "shared"));
 }
 
-TEST_F(AnOpening, ByAHostThatHasMissedARemovalWaitsForIt) {
+/// The parameter is the seed.
+class AnOpeningByAHostThatHasMissedARemoval : public testing::TestWithParam<int>, protected FiveHosts {
+ protected:
+  AnOpeningByAHostThatHasMissedARemoval() : FiveHosts(PlantedBug::kNone, GetParam()) {}
+  void connect_desktop(std::size_t host) {
+    world.link(host, kDesktop) = world.link(kDesktop, host) = {};
+    world.wake(kDesktop);
+    const auto is_reached = [&](const cluster::PeerView& peer) {
+      return !peer.suspected && peer.member.node == world.id_of(host);
+    };
+    const auto reaches = [&] { return std::ranges::any_of(world.node(kDesktop).peers(), is_reached); };
+    ASSERT_TRUE(world.run_until(reaches, 30'000'000));
+  }
+};
+
+TEST_P(AnOpeningByAHostThatHasMissedARemoval, WaitsForIt) {
   const auto folder = make_folder(kTop, "folder", 0700);
   for (const auto* name : {"secret", "shared"}) did(mounts[kServer].save(folder, name, name, kRoot));
   wait(5);
@@ -157,17 +172,24 @@ TEST_F(AnOpening, ByAHostThatHasMissedARemovalWaitsForIt) {
   wait(8);
   did(mounts[kServer].files().unlink(folder, "secret", kRoot));
   wait(2);
-  world.heal();
-  for (const auto host : {kServer, kOtherLaptop, kLaptop}) world.isolate(host);  // the server has the hints
-  world.link(kLaptop, kDesktop) = world.link(kDesktop, kLaptop) = {};
-  wait(1);
+  for (const auto host : {kServer, kOtherLaptop}) world.isolate(host);  // the server has the hints
+  connect_desktop(kLaptop);
+  wait(8);
+  // Without a quorum, the desktop would open the folder during a cut, with the secret in it.
+  connect_desktop(kThirdNearHost);
+  ASSERT_NE(rows_of(kDesktop), rows_of(kThirdNearHost));
   did(mounts[kDesktop].chmod(kTop, "folder", 0755, kRoot));
   for (int i = 0; i < 100; ++i) {
     ASSERT_FALSE(shows(kLaptop, "secret"));
     world.run_until(world.now_us() + 100'000);
   }
+  wait(130);  // a laptop at rest asks once a minute
   EXPECT_TRUE(shows(kLaptop, "shared"));
+  world.isolate(kLaptop);
+  wait(8);
+  EXPECT_EQ(read_history(world, mounts[kLaptop], 1001, {"removed"}).value(), Texts());
 }
+INSTANTIATE_TEST_SUITE_P(Seeds, AnOpeningByAHostThatHasMissedARemoval, testing::Range(1, 7));
 
 TEST_F(AnOpening, NeedsNotItsWriterAndNoPauseOfTheWrites) {
   send_a_part();
