@@ -661,7 +661,10 @@ cluster::Counters World::counters() const {
 }
 
 void World::trace(const std::string& line) {
-  if (options_.trace) fmt::print("{:10.3f} ms  {}\n", static_cast<double>(now_us_) / 1000, line);
+  if (!options_.trace) return;
+  auto text = line;  // keys and values are binary, and must not break the line
+  std::ranges::replace_if(text, [](char c) { return c < ' ' || c > '~'; }, '?');
+  fmt::print("{:10.3f} ms  {}\n", static_cast<double>(now_us_) / 1000, text);
 }
 
 }  // namespace kinfs::sim
