@@ -7,7 +7,7 @@ import backup
 import lab as e2e
 from backup import FILL, PASSWORD, REPOSITORY, described
 from hosts import SHARED, Host
-from joining import ATTENTION, DONE, REFUSED, UNREACHABLE
+from joining import ATTENTION, DONE, INTERNAL, REFUSED, UNREACHABLE
 from lab import read, write
 
 THINNING = "/etc/kinfs/backup.thinning"
@@ -41,6 +41,19 @@ class Thinning(backup.Backups):
         self.backup(self.host, DONE, options=())
         self.assertEqual([time[-2:] for time in self.times() if "2021-03-01T00" < time < "2022"], ["01", "02", "04"])
         self.assertEqual(len([time for time in self.times() if time > "2022"]), 2)
+
+    def test_days_weeks_months_and_years_keep_one_each(self) -> None:
+        self.backup(self.host, ATTENTION, options=("--daily", REPOSITORY))
+        (own,) = set(self.tags(self.host)[0]) - {"kinfs"}
+        # Today counts as one of the 14 days, the 8 weeks and the 12 months.
+        days = [f"2021-12-{day}" for day in range(19, 32)]  # in three weeks and one month
+        weeks = ["2021-12-12", "2021-12-05", "2021-11-28", "2021-11-21"]
+        months = [f"2021-{month:02}-15" for month in range(2, 11)]
+        kept = [*days, *weeks, *months, "2020-06-01", "2019-06-01"]
+        for day in *kept, "2021-12-18", "2021-11-14", "2021-01-15", "2020-05-01":
+            self.add(f"{day} 12:00:00", f"kinfs,{own}")
+        self.backup(self.host, DONE, options=())
+        self.assertEqual([time[:10] for time in self.times() if time < "2022"], sorted(kept))
 
     def test_an_earlier_set_up_thins_nothing_until_it_is_asked(self) -> None:
         self.backup(self.host, ATTENTION, options=("--daily", "--no-thin", REPOSITORY))
@@ -109,6 +122,26 @@ class Refill(backup.Backups):
         self.assertEqual(song, "tune\n")
         self.assertNotIn("backup_password", self.problems(self.new))
         self.restore(b"", REFUSED, "has files")
+
+    def test_a_volume_inside_another_one_stays_apart(self) -> None:
+        self.old.must("sh", "-ec", f"""cd {SHARED}; kinfs volume create music --files; mkdir music
+            kinfs mount music music; echo tune >music/song""")
+        self.backup(self.old, DONE, f"{SHARED}/music (files of the outer volume")
+        self.restore(self.move_the_disk(), DONE, "mount --keep music")
+        self.assertEqual(os.listdir(self.on(self.new, "music")), [])
+        self.new.must("kinfs", "mount", "music", f"{SHARED}/music")
+        self.assertEqual(described(self.on(self.new, "")), described(self.on(self.old, "")))
+
+    def test_a_damaged_backup_leads_to_an_earlier_one(self) -> None:
+        write(self.new.path(PASSWORD), self.move_the_disk())
+        os.chmod(self.new.path(PASSWORD), 0o600)
+        good = json.loads(self.restic(self.new, "snapshots", "--json"))[0]["short_id"]
+        write(self.new.path("/srv/@contents"), "rot")
+        self.restic(self.new, "backup", "--tag=kinfs", "--host=host1", "/srv/@contents")
+        self.restore(b"", INTERNAL, "the backup of host1", "cannot be read", f"--from {good}   (host1")
+        self.assertEqual(os.listdir(self.on(self.new, "")), [])
+        self.restore(b"", DONE, options=("--from", good))
+        self.assertIn("film", os.listdir(self.on(self.new, "")))
 
     def test_a_restore_that_has_failed_goes_on(self) -> None:
         self.old.must("sh", "-ec", f"cd {SHARED}; ln -s film \"$(printf 'th\\351')\"")

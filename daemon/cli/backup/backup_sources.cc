@@ -23,6 +23,11 @@ bool is_top_of_volume(const OpenPath& folder) {
   return st && st->st_ino == fs::kRootNode && has_kinfs_at(folder.path());
 }
 
+/// One that lies in another volume is a restored folder of that volume, and stays.
+void remove_mount_point(const std::string& directory) {
+  if (!mount_above(directory)) ::rmdir(directory.c_str());
+}
+
 /// Returns an open mount of each volume that has one outside of `mounts_folder`.
 Result<std::map<std::string, OpenPath>> open_mounts(Status& status, const std::string& socket,
                                                     const std::string& mounts_folder) {
@@ -52,7 +57,7 @@ Result<std::map<std::string, OpenPath>> open_mounts(Status& status, const std::s
 PassingMounts::~PassingMounts() {
   for (; !directories_.empty(); directories_.pop_back()) {
     (void)unmount(directories_.back(), /*detach=*/true);
-    ::rmdir(directories_.back().c_str());
+    remove_mount_point(directories_.back());
   }
 }
 
@@ -72,7 +77,7 @@ Result<void> PassingMounts::end(const std::string& socket) {
   for (; !directories_.empty(); directories_.pop_back()) {
     if (umount({directories_.back(), /*keeps=*/true}, socket) != kExitDone)
       return fail(Errc::kUnavailable, "the last files may not be stored");
-    ::rmdir(directories_.back().c_str());
+    remove_mount_point(directories_.back());
   }
   return {};
 }
@@ -120,6 +125,9 @@ void BackupSources::print_left_out(const Status& status) const {
   for (const auto& top : tops_) {
     if (description_of(top).value_or(settle::Folder()).hides_owners())
       paths.push_back(top.path() + " (the owners of its files, since the mount shows one owner for all)");
+    const auto is_around = [&](const OpenPath& outer) { return &outer != &top && lies_in(top.path(), outer.path()); };
+    if (std::ranges::any_of(tops_, is_around))
+      paths.push_back(top.path() + " (files of the outer volume that this mount covers, if other hosts put any there)");
     (void)visit_shared_folders(OpenPath::folder(top.path()), [&](const OpenPath& folder) {
       add_unshown(folder, status.node.name, paths);
       return Result<void>();

@@ -33,6 +33,26 @@ struct Candidate {
   BackupContents contents;
 };
 
+/// Returns a further line for a message.
+std::string as_choice(const Restic::Listed& backup) {
+  constexpr std::size_t kIdDigits = 8;
+  return fmt::format("\n  --from {}   ({}, {})", backup.id.substr(0, kIdDigits), printable(backup.host),
+                     printable(backup.time));
+}
+
+/// Returns the message for a backup whose list of volumes cannot be read. Only a person can settle for another one.
+std::string unreadable(const Restic::Listed& backup, const Error& error, const std::vector<Restic::Listed>& all) {
+  constexpr std::size_t kMostChoices = 5;
+  auto out = fmt::format("the backup of {} from {} is of no use: {}", printable(backup.host), printable(backup.time),
+                         error.text);
+  std::size_t choices = 0;
+  for (const auto& other : all) {
+    if (other.id == backup.id || std::ranges::count(other.tags, "kinfs") == 0 || choices == kMostChoices) continue;
+    out += (choices++ == 0 ? "\nkinfs: choose another one with:" : "") + as_choice(other);
+  }
+  return out;
+}
+
 /// Removes from an unfinished restore what restic cannot write over: symbolic links, devices and read-only files. Up to
 /// 0.16, it would also delete each hard link that exists, but the first.
 struct Obstacles {
@@ -117,7 +137,7 @@ Result<std::vector<Candidate>> Refill::candidates(const Restic& restic, const st
   std::vector<Candidate> out;
   std::set<std::string> other_hosts;
   bool has_own = false, has_unlisted = false;
-  for (auto& one : *all) {
+  for (const auto& one : *all) {
     const bool is_meant = unfinished.empty() ? one.id.starts_with(options_.snapshot) : one.tree == unfinished;
     if (!is_meant || std::ranges::count(one.tags, "kinfs") == 0 || other_hosts.contains(one.host)) continue;
     const auto file = std::ranges::find_if(
@@ -125,11 +145,11 @@ Result<std::vector<Candidate>> Refill::candidates(const Restic& restic, const st
     has_unlisted |= file == one.paths.end();
     if (file == one.paths.end()) continue;
     auto contents = restic.read(one.id, *file).and_then(BackupContents::from_json);
-    if (!contents) return pass(std::move(contents));
+    if (!contents) return fail(contents.error().code, unreadable(one, contents.error(), *all));
     const bool is_own = contents->host_key == own_key_in(status_);
     if (!contents->has_names || (is_own && std::exchange(has_own, true))) continue;
     if (!is_own) other_hosts.insert(one.host);
-    out.push_back({std::move(one), std::move(*contents)});
+    out.push_back({one, std::move(*contents)});
   }
   if (!out.empty() || !has_unlisted) return out;
   return fail(Errc::kRefused,
@@ -137,15 +157,11 @@ Result<std::vector<Candidate>> Refill::candidates(const Restic& restic, const st
 }
 
 Result<void> Refill::choose(const Restic& restic, const std::string& unfinished) {
-  constexpr std::size_t kIdDigits = 8;
   auto all = candidates(restic, unfinished);
   if (!all) return pass(std::move(all));
   if (all->size() > 1) {
     std::string words = "several hosts have made backups; choose one with:";
-    for (const auto& [one, contents] : *all) {
-      words += fmt::format("\n  --from {}   ({}, {})", one.id.substr(0, kIdDigits), printable(one.host),
-                           printable(one.time));
-    }
+    for (const auto& one : *all) words += as_choice(one.backup);
     return fail(Errc::kRefused, words);
   }
   if (!all->empty()) {
