@@ -133,7 +133,7 @@ Task<Unit> NameChanges::leave_to_menders(Made made, RowId at) {
 }
 
 /// Returns the name's last directory, if it was removed here, and gave the access that `directory` is to give. A mender
-/// may have brought it back for other hosts since.
+/// may have brought it back for other hosts since, or another host's mkdir(2) that has not put the name yet.
 Task<std::optional<NameChanges::Removed>> NameChanges::find_removed(NewDirectory directory, RowPtr row,
                                                                     std::uint64_t generation) {
   auto ids = generation == 0 ? std::vector<DirectoryId>() : ids_of_earlier(directory, generation);
@@ -144,9 +144,10 @@ Task<std::optional<NameChanges::Removed>> NameChanges::find_removed(NewDirectory
   };
   // The id of a directory that was renamed or imported does not follow from its name.
   const NamePlace here{directory.parent, directory.name};
+  std::set<DirectoryId> ended;
   for (const auto& dot : row->view.hidden) {
     const auto marker = facts_of(*row->row.find(dot));
-    if (marker.directory && marker.place.value_or(here) == here) prefer(*marker.directory);
+    if (marker.directory && marker.place.value_or(here) == here) prefer(*ended.insert(*marker.directory).first);
   }
   std::set<DirectoryId> kept;
   for (const auto& [dot, id] : kept_for_others(row->row, shared_.client.host_id())) prefer(*kept.insert(id).first);
@@ -155,8 +156,9 @@ Task<std::optional<NameChanges::Removed>> NameChanges::find_removed(NewDirectory
     if (!page) break;  // a host that is cut off from the last one's owners makes another one
     const auto& place = page->place.place;
     const auto* own = shared_.rows.known(id);
-    // It may be back already without a name, if another host is in mkdir(2).
-    const bool was_removed = place.life != DirectoryPlace::Life{} || kept.contains(id);
+    // A life from before the marker is no return: the removal is still on its way to that row.
+    const bool is_being_made = ended.contains(id) && place.life.changed >= row->row.latest();
+    const bool was_removed = place.life.removed || place.life.mended != 0 || is_being_made || kept.contains(id);
     if (!was_removed || !place.is_at(directory.parent, directory.name) || own == nullptr) continue;
     if (!has_same_access(own->attributes, directory.attributes)) continue;
     const bool is_empty = page->complete && std::all_of(page->rows.begin(), page->rows.end(),

@@ -43,6 +43,18 @@ TEST_F(RemadeFolders, AHostThatIsCutOffDuringAnotherMkdirFindsThem) {
   make_again(c);
 }
 
+TEST_F(RemadeFolders, AFolderThatIsBeingRenamedIsAnotherOne) {
+  MUST(a.mkdir("out"));
+  MUST(a.rmdir("out"));
+  MUST(a.mkdir("out"));
+  MUST(a.write("out/old", "of a"));
+  later();
+  before_put(1, [this] { cluster.before_any_put = [this] { cut(c); }; });  // before the move is noted
+  MUST(a.mv("out", "archive"));
+  MUST(c.mkdir("out"));
+  EXPECT_FALSE(c.exists("out/old"));
+}
+
 TEST_F(RemadeFolders, APrivateFolderIsAnotherOne) {
   MUST(cluster.wait(a.fs.mkdir(kRootNode, "project", 0700, a.caller)));
   MUST(a.mkdir("project/app"));
