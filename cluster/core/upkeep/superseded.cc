@@ -11,7 +11,9 @@ namespace {
 
 /// The pauses double, because a history keeps its blocks for weeks, and a laptop goes without them for as long.
 std::int64_t end_of_pause_ms(const Run& run, std::int64_t since_ms) {
-  return run.now.mono_ms + std::max<std::int64_t>(run.config.reclaim_after_ms, run.now.mono_ms - since_ms);
+  constexpr std::int64_t kMostPauseMs = 86'400'000;
+  const auto pause_ms = std::min(run.now.mono_ms - since_ms, kMostPauseMs);
+  return run.now.mono_ms + std::max<std::int64_t>(run.config.reclaim_after_ms, pause_ms);
 }
 
 }  // namespace
@@ -107,13 +109,19 @@ void SupersededBlocks::leave_out(const BlockKey& key) {
 }
 
 std::set<std::uint16_t> SupersededBlocks::take_outdated() {
+  constexpr std::size_t kMostOldFiles = 1024;  // to read in one turn of the loop; further ones count as changed
   std::set<std::uint16_t> out;
+  std::size_t old_files = 0;
+  const auto has_changed = [&](const Bytes& file_id, const LeftOut& file) {
+    const bool is_old = run_.now.mono_ms - file.since_ms >= run_.config.reclaim_after_ms;
+    return (is_old && ++old_files > kMostOldFiles) || file.trees != digest_of_needs(file_id);
+  };
   const bool has_saves = std::exchange(saves_, disk_.changes.tree_saves()) != disk_.changes.tree_saves();
   for (auto entry = left_out_.begin(); entry != left_out_.end();) {
     auto& file = entry->second;
     const bool is_due = run_.now.mono_ms >= file.until_ms;
     // An entry stays for one more pause, in which a comparison may leave its blocks out again.
-    const bool goes = (is_due && file.partitions.empty()) || (has_saves && file.trees != digest_of_needs(entry->first));
+    const bool goes = (is_due && file.partitions.empty()) || (has_saves && has_changed(entry->first, file));
     if (goes || is_due) out.merge(std::exchange(file.partitions, {}));
     if (is_due) file.until_ms = end_of_pause_ms(run_, file.since_ms);
     entry = goes ? left_out_.erase(entry) : std::next(entry);

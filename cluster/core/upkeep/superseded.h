@@ -32,8 +32,8 @@ class SupersededBlocks : Uses<const Run, const Ring, const OwnDisk> {
   /// A comparison has left that block out, and will not look at it again until take_outdated() says so.
   void leave_out(const BlockKey& key);
   bool has_left_out(const Bytes& file_id) const { return left_out_.contains(file_id); }
-  /// Returns the partitions with such blocks that may be needed by now, and forgets these blocks. That is so when the
-  /// versions of their file change, and else after pauses that double.
+  /// Returns the partitions with such blocks that may be needed by now, and forgets these blocks. A file is due when
+  /// its versions change, or when its pause ends. Each pause is twice as long as the last, up to a day.
   std::set<std::uint16_t> take_outdated();
 
  private:
@@ -49,8 +49,8 @@ class SupersededBlocks : Uses<const Run, const Ring, const OwnDisk> {
   struct LeftOut {
     Digest128 trees{};
     std::set<std::uint16_t> partitions;
-    std::int64_t since_ms = 0;  // that the file has had `trees`
-    std::int64_t until_ms = 0;  // of this pause
+    std::int64_t since_ms = 0;  // when the file was first found with these trees
+    std::int64_t until_ms = 0;  // the end of the current pause
   };
   /// Returns nullopt if the references are too many, or cannot be read. Those for other members only keep blocks from
   /// being erased, and are left out.
