@@ -174,7 +174,7 @@ bool is_part_of(const Group& older, const Group& newer) {
   const auto replaces = [&](const Group& a, const Group& b) {
     const auto is_seen = [&](const Part* member) {
       return std::ranges::any_of(b.members, [&](const Part* other) {
-        // Equal bytes are one version, so the undoing that has brought one of them back protects all.
+        // Equal bytes are one version. If `other` stems from a save that was undone for one copy, it replaces none.
         const auto is_protected = [&](const Part* equal) { return other->facts.is_from_undone(equal->facts); };
         return has_seen_content(other->facts, member->facts) && std::ranges::none_of(a.members, is_protected);
       });

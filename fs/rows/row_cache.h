@@ -1,7 +1,7 @@
 // The rows and directories that a mount remembers.
 //
-// Invariant: what is known of a row only grows while it is fresh. An answer that was under way while an own put went
-// out is merged into what the put left, never put over it.
+// Invariant: what is known of a row only grows while it is fresh, but for old tombstones. An answer that was under way
+// while an own put went out is merged into what the put left, never put over it.
 //
 // The mount *follows* its daemon: it hears of each change by others (Client::changes), and a state
 // holds until then. An answer may be older than a change that is heard first. So a state is followed only if it was
@@ -99,7 +99,7 @@ class RowCache {
     RowPtr state;
     Moment asked;  // for the latest answer in `state`
     Moment heard;  // of the last change
-    Moment ended;  // when the row became the grave that it is
+    Moment ended;  // when this mount first saw the row's present tombstones
   };
   void touch(const DirectoryId& id);
   void outdate(Slot& slot);

@@ -138,7 +138,7 @@ class Refill(backup.Backups):
         good = json.loads(self.restic(self.new, "snapshots", "--json"))[0]["short_id"]
         write(self.new.path("/srv/@contents"), "rot")
         self.restic(self.new, "backup", "--tag=kinfs", "--host=host1", "/srv/@contents")
-        self.restore(b"", INTERNAL, "the backup of host1", "cannot be read", f"--from {good}   (host1")
+        self.restore(b"", INTERNAL, "cannot read the backup of host1", f"--from {good}   (host1")
         self.assertEqual(os.listdir(self.on(self.new, "")), [])
         self.restore(b"", DONE, options=("--from", good))
         self.assertIn("film", os.listdir(self.on(self.new, "")))

@@ -23,7 +23,7 @@ bool is_top_of_volume(const OpenPath& folder) {
   return st && st->st_ino == fs::kRootNode && has_kinfs_at(folder.path());
 }
 
-/// One that lies in another volume is a restored folder of that volume, and stays.
+/// Keeps a mount point that lies in another volume, because it is a restored folder of that volume.
 void remove_mount_point(const std::string& directory) {
   if (!mount_above(directory)) ::rmdir(directory.c_str());
 }

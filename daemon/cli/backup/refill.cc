@@ -40,15 +40,15 @@ std::string as_choice(const Restic::Listed& backup) {
                      printable(backup.time));
 }
 
-/// Returns the message for a backup whose list of volumes cannot be read. Only a person can settle for another one.
+/// Returns the message for a backup whose list of volumes cannot be read. The user may choose one of `all`.
 std::string unreadable(const Restic::Listed& backup, const Error& error, const std::vector<Restic::Listed>& all) {
   constexpr std::size_t kMostChoices = 5;
-  auto out = fmt::format("the backup of {} from {} is of no use: {}", printable(backup.host), printable(backup.time),
+  auto out = fmt::format("cannot read the backup of {} from {}: {}", printable(backup.host), printable(backup.time),
                          error.text);
   std::size_t choices = 0;
   for (const auto& other : all) {
     if (other.id == backup.id || std::ranges::count(other.tags, "kinfs") == 0 || choices == kMostChoices) continue;
-    out += (choices++ == 0 ? "\nkinfs: choose another one with:" : "") + as_choice(other);
+    out += (choices++ == 0 ? "\nkinfs: try again, or choose another backup with:" : "") + as_choice(other);
   }
   return out;
 }
@@ -145,6 +145,7 @@ Result<std::vector<Candidate>> Refill::candidates(const Restic& restic, const st
     has_unlisted |= file == one.paths.end();
     if (file == one.paths.end()) continue;
     auto contents = restic.read(one.id, *file).and_then(BackupContents::from_json);
+    if (!contents && !unfinished.empty()) return pass(std::move(contents));
     if (!contents) return fail(contents.error().code, unreadable(one, contents.error(), *all));
     const bool is_own = contents->host_key == own_key_in(status_);
     if (!contents->has_names || (is_own && std::exchange(has_own, true))) continue;
