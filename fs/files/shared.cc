@@ -22,7 +22,11 @@ bool is_in_repository(InodeTable& inodes, const DirectoryId& directory) {
 
 Shared::Shared(Client& client_, Env& env_, VolumeId volume_)
     : client(client_), env(env_), volume(volume_), rows(client_, env_, volume_) {
-  rows.history().skip_programs_in([this](const DirectoryId& id) { return is_in_repository(inodes, id); });
+  // A search opens the files of one folder after the other, and need not walk up for each.
+  rows.history().skip_programs_in([this, last = DirectoryId{}, is_inside = false](const DirectoryId& id) mutable {
+    if (std::exchange(last, id) != id) is_inside = is_in_repository(inodes, id);
+    return is_inside;
+  });
 }
 
 Result<Inode*> Shared::inode_of(std::uint64_t node) {

@@ -6,9 +6,10 @@
 #include <time.h>
 #include <unistd.h>
 
+#include <algorithm>
 #include <array>
+#include <climits>
 #include <cstdlib>
-#include <filesystem>
 #include <fstream>
 #include <optional>
 #include <sstream>
@@ -69,9 +70,11 @@ std::optional<ProcessId> SystemEnv::process_of(std::uint32_t thread) {
   return recent_threads_[thread] = {*number, *started};
 }
 
+/// Each open for reading comes here. std::filesystem would add a stat(2), and a cache would miss an execve(2).
 std::string SystemEnv::executable_of(std::uint32_t thread) {
-  std::error_code hidden;
-  return std::filesystem::read_symlink("/proc/" + std::to_string(thread) + "/exe", hidden);
+  std::array<char, PATH_MAX> path{};
+  const auto size = ::readlink(("/proc/" + std::to_string(thread) + "/exe").c_str(), path.data(), path.size());
+  return {path.data(), static_cast<std::size_t>(std::max<ssize_t>(size, 0))};
 }
 
 bool SystemEnv::has_ended(const ProcessId& process) {
