@@ -663,7 +663,8 @@ cluster::Counters World::counters() const {
 void World::trace(const std::string& line) {
   if (!options_.trace) return;
   auto text = line;  // keys and values are binary, and must not break the line
-  std::ranges::replace_if(text, [](char c) { return c < ' ' || c > '~'; }, '?');
+  const auto is_unprintable = [](char c) { return c < ' ' || c > '~'; };
+  std::ranges::replace_if(text, is_unprintable, '?');
   fmt::print("{:10.3f} ms  {}\n", static_cast<double>(now_us_) / 1000, text);
 }
 
