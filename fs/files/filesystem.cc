@@ -191,6 +191,10 @@ bool Filesystem::edits_other_version(const OpenFile& file, const Caller& caller)
 
 Task<Result<Opened>> Filesystem::open(std::uint64_t node, OpenFlags flags, Caller caller) {
   follower_.use();
+  const auto* inode = shared_.inodes.find(node);
+  if (inode != nullptr && inode->bound && inode->name == inode->at.name && unread_.opens(inode->at, flags, caller)) {
+    if (auto kept = co_await unread_.keep(inode->at, caller); !kept) co_return pass(std::move(kept));
+  }
   const bool known = files_.find(node) != nullptr;
   auto loaded = co_await loader_.load(node, Freshness::kAtOpen, caller.thread);
   const auto sighting_after = [&](const auto& result) {
@@ -557,8 +561,10 @@ Task<Result<Found>> Filesystem::link(std::uint64_t node, std::uint64_t parent, s
 Task<Result<Unit>> Filesystem::unlink(std::uint64_t parent, std::string name, Caller caller) {
   auto directory = shared_.directory_of(parent);
   if (!directory) co_return pass(std::move(directory));
-  RowId at{*directory, std::move(name)};
-  co_return co_await links_.unlink(std::move(at), caller);
+  const RowId at{*directory, std::move(name)};
+  auto done = co_await links_.unlink(at, caller);
+  if (done) (void)co_await unread_.keep_late_edit(at, caller);  // after an error, the history has it
+  co_return done;
 }
 
 Task<Result<Unit>> Filesystem::rmdir(std::uint64_t parent, std::string name) {

@@ -244,7 +244,7 @@ class Filesystem {
   Attributes attributes_{shared_, loader_};
   Lookup lookup_{shared_, files_, numbers_, loader_, attributes_};
   FileHandles by_handle_{shared_, files_, numbers_, lookup_, attributes_};
-  UnreadVersions unread_{shared_};
+  UnreadVersions unread_{shared_, files_};
   RoomCheck room_{shared_};
   NameChanges names_{shared_, files_, numbers_, publisher_, lookup_, attributes_, unread_};
   Renames renames_{shared_, files_, numbers_, holder_, publisher_, lookup_, names_, attributes_, unread_};

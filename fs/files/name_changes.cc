@@ -324,7 +324,8 @@ Task<Result<Unit>> NameChanges::remove(DirectoryId directory, std::string name, 
       co_return fail(Errc::kBusy, name + " has commits of another host, and its database is open here");
     }
     meant = *shown;
-    auto removing = is_directory ? remove_directory(std::move(*located), name) : remove_file(std::move(*located));
+    auto removing =
+        is_directory ? remove_directory(std::move(*located), name) : remove_file(std::move(*located), caller);
     auto done = co_await removing;
     if (!done) co_return pass(std::move(done));
     if (*done) co_return Unit{};
@@ -387,12 +388,12 @@ Task<Result<bool>> NameChanges::remove_choosing(Located what) {
   co_return co_await removing;
 }
 
-Task<Result<bool>> NameChanges::remove_file(Located what) {
+Task<Result<bool>> NameChanges::remove_file(Located what, Caller caller) {
   FilePtr file = what.file;
   const auto node = numbers_.node_for(what.at, *what.row, *what.shown);
   auto removed = co_await remove_choosing(what);
   if (!removed || !*removed) co_return removed;
-  unread_.removed(what);
+  unread_.removed(what, caller);
   if (!file || !file->attached()) file = files_.find_at(node, what.at);  // opened meanwhile
   shared_.inodes.unbind(node);
   if (file) files_.detach(file);

@@ -78,7 +78,7 @@ class NameChanges {
                                   std::uint32_t thread);
   /// These return whether `what` was removed; if not, others have changed its row.
   Task<Result<bool>> remove_choosing(Located what);
-  Task<Result<bool>> remove_file(Located what);
+  Task<Result<bool>> remove_file(Located what, Caller caller);
   Task<Result<bool>> remove_directory(Located located, std::string name);
   Task<Result<Unit>> cover_file(Located what);
   Task<bool> is_unread_log(Located what, Caller caller);

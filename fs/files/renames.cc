@@ -442,7 +442,7 @@ Task<Result<bool>> Renames::move_to_row(Ends ends, PlaceState over, Caller calle
   shared_.note_moved(*ends.from.row, *from, entry);
   shared_.note_unlinked(*ends.to.row, dots, caller);
   if (!ends.linking && !unread_.moved(ends.from, ends.to.at, caller) && ends.is_set_aside())
-    unread_.removed(ends.from, ends.to.at);
+    unread_.removed(ends.from, caller, ends.to.at);
   if (entry.type == FileType::kDirectory) {
     Move before{Hlc{}, ends.from.at.directory, ends.from.at.name};
     Move now{version.hlc, ends.to.at.directory, ends.to.at.name};

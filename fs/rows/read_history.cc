@@ -98,6 +98,8 @@ void ReadHistory::put(const RowId& id, const RowPut& put, const PutRowResult& re
   const auto first = opens_.lower_bound({id, "", {}});
   const auto last = std::find_if(first, opens_.end(), [&](const auto& one) { return one.second.at != id; });
   if (first == last) return;
+  // A sibling that is put anew together with a removal (fs/merge/choice.h) is not what the program puts there next.
+  const bool removes = std::ranges::any_of(put.add, [](const auto& one) { return one.tombstone && one.tells_past(); });
   for (std::size_t i = 0; i < result.added.size(); ++i) {
     if (result.added[i] == Dot{}) continue;  // a retry of what has been superseded since
     const auto& added = put.add.at(i);
@@ -113,7 +115,7 @@ void ReadHistory::put(const RowId& id, const RowPut& put, const PutRowResult& re
       auto& open = it->second;
       // A change of mode, say, may stand on what another host has saved since.
       const bool upon = facts.origin != Facts::Origin::kContinued || open.knows(facts.recent.front().event) ||
-                        (open.removed && takes_plain_name(added) && has_known_bytes(open));
+                        (open.removed && !removes && takes_plain_name(added) && has_known_bytes(open));
       std::erase_if(open.own, [&](const auto& own) { return !contains(result.live, own.first); });
       if (added.tombstone && open.name == id.name) {
         open.removed = true;

@@ -30,6 +30,19 @@ const Version* marker_below(const Row& row, const std::vector<Dot>& dots, const 
   return out;
 }
 
+/// Whether `step` replaces `parent` under a name from which mount `own` has moved that file away. Only a late edit has
+/// kept it there. The new bytes are then a new file, as they would be without that edit, and must not follow the move.
+bool saves_after_move(const RowState& row, const Shown& parent, const Step& step, ClientId own) {
+  const auto is_own_move = [&](const Dot& dot) {
+    const auto facts = facts_of(*row.row.find(dot));
+    return facts.self.event.client == own && !facts.is_backup;
+  };
+  const bool replaces = step.kind == Step::Kind::kMoveOver ||
+                        (step.kind == Step::Kind::kWrite && row.row.find(parent.version.dot) == nullptr);
+  return replaces && parent.entry.type == FileType::kRegular && !parent.left &&
+         std::ranges::any_of(leading_away(row.view, parent.facts), is_own_move);
+}
+
 /// Whether `change` puts new bytes in the place of several names, as a merge does. No reader of one of them knows
 /// these.
 bool joins_siblings(const RowChange& change) {
@@ -262,6 +275,7 @@ Version RowClient::version(const RowPtr& shown, const std::vector<Dot>& dots, co
       if (trail.facts.is_same_file(*arriving)) step.later_than = std::max(step.later_than, trail.facts.went_at());
     }
   }
+  if (shown && parent != nullptr && saves_after_move(*shown, *parent, step, own_client_)) step.begins_file = true;
   auto out = version(shown, dots, parent, encode(entry), false, std::move(step));
   out.tree = tree_of(entry);
   return out;

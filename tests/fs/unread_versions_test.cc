@@ -1,12 +1,12 @@
 // Saves by another process, by a removal and by two renames leave a version that their user has not read.
 #include <set>
 
-#include "mount_fixture.h"
+#include "late_fixture.h"
 
 namespace kinfs::fs::test {
 namespace {
 
-class Unread : public Hosts {
+class Unread : public LateEdits {
  protected:
   using Texts = std::multiset<std::string>;
   void SetUp() override {
@@ -213,6 +213,215 @@ TEST_F(Unread, ASaveBesideABackup) {
   MUST(a.write("f", "mine"));
   MUST(a.rm("f~"));
   EXPECT_EQ(texts(), (Texts{"mine", "unread"}));
+}
+
+TEST_F(Unread, AThirdHostMakesTheNameBesideTheBackup) {
+  read_and_miss_an_edit();
+  MUST(a.mv("f", "f~"));
+  MUST(c.write("f", "third"));
+  later();
+  MUST(a.write("f", "mine"));
+  MUST(a.rm("f~"));
+  EXPECT_EQ(texts(), (Texts{"mine", "third", "unread"}));
+}
+
+TEST_F(Unread, AnEarlierSaveOfThisHostHasTakenTheNameOfTheFileThatWasRead) {
+  EXPECT_EQ(c.read("f"), "base");
+  cut(a);
+  MUST(a.write("f", "earlier"));
+  later();
+  MUST(b.write("f", "read"));
+  later();
+  ASSERT_TRUE(c.stat("f"));
+  cut(c);
+  cluster.heal(/*but=*/2);
+  later();
+  run("editor");
+  ASSERT_EQ(a.read("f"), "read");
+  MUST(c.rm("f"));
+  MUST(c.write("f", "makes it a sibling"));
+  MUST(c.rm("f"));
+  heal();
+  ASSERT_EQ(b.read("f"), "earlier");
+  save_as_word_does("mine");
+  EXPECT_EQ(texts(), (Texts{"earlier", "mine"}));
+}
+
+/// Host a has read `f` and sets it aside. Then an edit arrives that host b has made meanwhile.
+class UnreadAside : public Unread {
+ protected:
+  void set_aside(bool misses_another = false) {
+    ASSERT_EQ(a.read("f"), "base");
+    if (misses_another) MUST(b.write("f", "unread"));
+    later();
+    MUST(a.write("~new.tmp", "mine"));
+    ASSERT_TRUE(a.stat("f"));
+    cut(b);
+    MUST(b.write("f", "late"));
+    MUST(a.mv("f", "~old.tmp"));
+    heal();
+  }
+  void let_it_follow() {
+    mend();
+    later();
+    ASSERT_EQ(c.read("~old.tmp"), "late");
+  }
+  void both_stay() {
+    mend();
+    EXPECT_EQ(texts(), (Texts{"late", "mine"}));
+    EXPECT_EQ(c.read("f"), "mine");
+    EXPECT_TRUE(c.ls().back().starts_with("f.+host2-"));
+  }
+};
+
+TEST_F(UnreadAside, TheEditHasFollowed) {
+  set_aside();
+  let_it_follow();
+  MUST(a.mv("~new.tmp", "f"));
+  MUST(a.rm("~old.tmp"));
+  both_stay();
+}
+
+TEST_F(UnreadAside, TheEditOfAnUnreadVersionHasFollowed) {
+  set_aside(/*misses_another=*/true);
+  let_it_follow();
+  MUST(a.mv("~new.tmp", "f"));
+  MUST(a.rm("~old.tmp"));
+  both_stay();
+}
+
+TEST_F(UnreadAside, TheNewFileIsStillOpen) {
+  set_aside();
+  let_it_follow();
+  MUST(a.rm("~new.tmp"));
+  const auto file = a.create("f").value();
+  MUST(a.write_at(file, 0, "mine"));
+  MUST(a.rm("~old.tmp"));
+  MUST(a.close(file));
+  both_stay();
+}
+
+TEST_F(UnreadAside, TheSaveEndsBeforeTheEditFollows) {
+  set_aside();
+  MUST(a.mv("~new.tmp", "f"));
+  MUST(a.rm("~old.tmp"));
+  both_stay();
+}
+
+TEST_F(UnreadAside, TheEditFollowsAfterTheSecondRename) {
+  set_aside();
+  MUST(a.mv("~new.tmp", "f"));
+  let_it_follow();
+  MUST(a.rm("~old.tmp"));
+  both_stay();
+}
+
+TEST_F(UnreadAside, TheEditFollowsAfterAWriteToTheName) {
+  set_aside();
+  MUST(a.rm("~new.tmp"));
+  MUST(a.write("f", "mine"));
+  let_it_follow();
+  MUST(a.rm("~old.tmp"));
+  both_stay();
+}
+
+TEST_F(UnreadAside, TheSaveEndsWhileTheMenderHasTheEditInBothPlaces) {
+  set_aside();
+  MUST(a.mv("~new.tmp", "f"));
+  before_put(1, [&] {
+    later();
+    EXPECT_EQ(c.read("~old.tmp"), "late");
+    MUST(a.rm("~old.tmp"));
+  });
+  mend();
+  both_stay();
+}
+
+TEST_F(UnreadAside, WithoutANewFileItWasAMoveAndARemoval) {
+  set_aside();
+  let_it_follow();
+  MUST(a.rm("~old.tmp"));
+  mend();
+  agree({"~new.tmp"});
+}
+
+TEST_F(UnreadAside, AProgramThatHasReadTheEditRemovesIt) {
+  set_aside();
+  let_it_follow();
+  MUST(a.mv("~new.tmp", "f"));
+  run("gzip");
+  EXPECT_EQ(a.read("~old.tmp"), "late");
+  MUST(a.rm("~old.tmp"));
+  mend();
+  agree({"f"});
+}
+
+/// Host a has removed a version that it has not read, and host c has made the name anew.
+class UnreadRemade : public Unread {
+ protected:
+  void SetUp() override {
+    Unread::SetUp();
+    read_and_miss_an_edit();
+    MUST(a.rm("f"));
+    MUST(c.write("f", "third"));
+    later();
+  }
+};
+
+TEST_F(UnreadRemade, TheSaveGoesOnInPlace) {
+  MUST(a.write("f", "mine"));
+  EXPECT_EQ(texts(), (Texts{"mine", "third", "unread"}));
+}
+
+TEST_F(UnreadRemade, TheSaveGoesOnByARename) {
+  MUST(a.write("new", "mine"));
+  MUST(a.mv("new", "f"));
+  EXPECT_EQ(texts(), (Texts{"mine", "third", "unread"}));
+}
+
+TEST_F(UnreadRemade, AnIndexerReadsFirst) {
+  const auto editor = a.caller;
+  run("indexer");
+  EXPECT_EQ(a.read("f"), "third");
+  a.caller = editor;
+  MUST(a.write("f", "mine"));
+  EXPECT_EQ(texts(), (Texts{"mine", "third", "unread"}));
+}
+
+TEST_F(UnreadRemade, AnEditOfTheNewFileBringsNothingBack) {
+  EXPECT_EQ(a.read("f"), "third");
+  run("server");
+  MUST(a.write("f", "mine"));
+  EXPECT_EQ(texts(), Texts{"mine"});
+}
+
+TEST_F(UnreadRemade, NeitherDoesAnOpenForAnUpdate) {
+  MUST(a.close(a.open("f", {.read = true, .write = true}).value()));
+  append(a, "f", " and more");
+  EXPECT_EQ(texts(), Texts{"third and more"});
+}
+
+TEST_F(Unread, AUserWhoMayNotWriteTheFolderBringsNothingBack) {
+  read_and_miss_an_edit();
+  const auto user = a.caller;
+  run("rm");
+  a.caller.uid = 0;
+  MUST(a.rm("f"));
+  MUST(c.write("f", "third"));
+  later();
+  a.caller = user;
+  MUST(a.write("f", "mine"));
+  EXPECT_EQ(texts(), (Texts{"mine", "third"}));
+}
+
+TEST_F(Unread, AnEditUnderTheNewNameDoesNotGoToTheOldOne) {
+  MUST(a.mv("f", "g"));
+  MUST(a.write("f", "next"));
+  later();
+  MUST(b.write("g", "edited"));
+  later();
+  MUST(a.rm("g"));
+  EXPECT_EQ(texts(), Texts{"next"});
 }
 
 TEST_F(Unread, ASaveByAnExchange) {
