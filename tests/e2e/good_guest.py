@@ -107,13 +107,19 @@ class FarHost(WithLaptop):
 
 class Modem(WithLaptop):
     def test_an_upload_fills_the_line_and_not_the_queue(self) -> None:
+        self.upload(0.02)
+
+    def test_it_also_fills_the_long_line_of_a_phone(self) -> None:
+        self.upload(0.12)
+
+    def upload(self, round_trip_seconds: float) -> None:
         rate, seconds = 500_000, 20
         self.begin(1)
         laptop = self.add_laptop()
         port = f"port{self.near[0].number}"
         self.hosts.at_switch("tc", "qdisc", "add", "dev", port, "root", "tbf", "rate", f"{8 * rate}bit", "burst", "4k",
                              "latency", "1s")
-        self.enterContext(long_line(self.hosts, laptop, 0.02))  # without any distance, TCP sends 64 KiB at once
+        self.enterContext(long_line(self.hosts, laptop, round_trip_seconds))
         laptop.must("ip", "route", "add", self.near[0].address, "dev", "eth0", "congctl", "cubic")
         self.restart(laptop)
         before = bytes_sent(laptop)

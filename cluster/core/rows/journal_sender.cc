@@ -15,6 +15,7 @@ constexpr std::size_t kSmallPatchBytes = 32 << 10;
 constexpr std::size_t kLargestNodeBytes = BlockTree::kFanOut * sizeof(Digest256);
 constexpr std::int64_t kGatherMs = 300;
 constexpr std::size_t kMostBlocks = 64;  // under way, if they are small
+constexpr std::int64_t kLeadMs = 200;    // more than the round trip of a phone's line
 constexpr std::int64_t kPauseMs = 500;   // after a refusal
 constexpr std::int64_t kOfferAgainMs = 10'000;
 constexpr std::int64_t kMostHoldMs = 10'000;
@@ -138,10 +139,19 @@ void JournalSender::tick() {
   if (was_full_ || !saves_.holds_back(waits_since_ms_, run_.now.mono_ms)) send_rows();
 }
 
+/// On a thin line the window holds one block. The next one goes a little before that one's receipt is due, or the line
+/// would be idle for a round trip.
+bool JournalSender::has_free_line() {
+  if (!ring_.is_far(gate_.value()) || window_.is_open()) return true;
+  const bool is_thin = !window_.has_grown() && block_took_ms_ >= Window::kForBlocks.quick_ms;
+  if (!is_thin || window_.bytes_under_way() >= 2 * window_.bytes()) return false;
+  const auto due_ms = block_sent_ms_ + block_took_ms_ - kLeadMs;
+  if (run_.now.mono_ms < due_ms) run_.rest.tick_by(due_ms);
+  return run_.now.mono_ms >= due_ms;
+}
+
 void JournalSender::send_blocks() {
-  const auto is_open = [this] {
-    return (!ring_.is_far(gate_.value()) || window_.is_open()) && !net_.block_sender.is_busy();
-  };
+  const auto is_open = [this] { return has_free_line() && !net_.block_sender.is_busy(); };
   for (auto it = blocks_.begin(); it != blocks_.end() && is_open();) {
     const auto block = it++;
     if (block->second.call.empty()) send_block(blocks_.extract(block).mapped().hint);
@@ -205,6 +215,7 @@ void JournalSender::send_block(const BlockHint& hint) {
   net_.block_sender.send(sent.call, *gate_, std::move(*block), std::move(with_receipt),
                          std::bind_front(&JournalSender::block_answered, this, hint, bytes));
   window_.sent(bytes);
+  block_sent_ms_ = run_.now.mono_ms;
 }
 
 void JournalSender::send_rows() {
@@ -504,6 +515,7 @@ void JournalSender::rows_answered(const std::vector<Hint>& hints, const std::vec
 void JournalSender::leave_line(std::uint64_t block, std::optional<std::int64_t> took_ms) {
   const auto bytes = std::exchange(blocks_.at(block).bytes_on_line, 0);
   if (took_ms) window_.answered(bytes, *took_ms);
+  if (bytes != 0) block_took_ms_ = took_ms.value_or(0);
   window_.ended(bytes);
 }
 

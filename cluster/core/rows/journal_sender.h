@@ -116,6 +116,8 @@ class JournalSender : public Uses<Run, const Ring, const OwnDisk, Backlog, Effec
   std::vector<NodeId> receivers() const;
   std::optional<NodeId> choose_gate() const;
   bool lacks_room(NodeId gate) const;
+  /// Whether the line to the gate takes another block now.
+  bool has_free_line();
   void send_blocks();
   void offer_block(const BlockHint& hint);
   void send_block(const BlockHint& hint);
@@ -176,6 +178,8 @@ class JournalSender : public Uses<Run, const Ring, const OwnDisk, Backlog, Effec
   Batch drops_;  // of small blocks that the gate has; they are saved with those of rows, or by drop_by_ms_
   std::int64_t drop_by_ms_ = 0;
   Window window_{Window::kForBlocks};
+  std::int64_t block_sent_ms_ = 0;  // the last one
+  std::int64_t block_took_ms_ = 0;  // the last one that has arrived
   PassingFiles passing_;
   std::size_t last_row_bytes_ = 0;   // of the last batch
   bool was_full_ = false;            // the last batch
