@@ -181,15 +181,15 @@ random_runs(all --all SEEDS 1001..1050 MORE_SEEDS 1101..1150 SEARCH 1001..2000
             BUGS drop-orphans close-early forget-reads trust-past-rights miss-linked-logs trust-clocks
                  share-local-folders skip-row-index
             MORE_BUGS forget-closings)
-random_runs(restores --all SEEDS 20001..20030 MORE_SEEDS 20031..20060 SEARCH 20001..21000
-            BUGS revive-as-copy hide-gaps drop-oldest trust-writers MORE_BUGS hide-moves)
+random_runs(restores --all MORE_SEEDS 20001..20060 SEARCH 20001..21000
+            BUGS revive-as-copy hide-gaps MORE_BUGS drop-oldest trust-writers hide-moves)
 random_runs(disks --all --disks SEEDS 470003..470012 MORE_SEEDS 470013..470040 SEARCH 470003..470200
             BUGS least-room MORE_BUGS await-full-host send-to-full-host)
 random_runs(projects --all SEEDS 600001..600010 MORE_SEEDS 600011..600060 SEARCH 600001..600200
             BUGS show-removed-folders hide-local-files)
 random_runs(own_files --all MORE_SEEDS 600101..600140 SEARCH 600101..600300 BUGS mix-own-files leave-own-files)
-random_runs(office --all SEEDS 629001..629020 MORE_SEEDS 629021..629080 SEARCH 629001..629400
-            BUGS forget-programs lose-unread forget-choices take-own-files)
+random_runs(office --all MORE_SEEDS 629001..629080 SEARCH 629001..629400
+            BUGS forget-choices MORE_BUGS forget-programs lose-unread take-own-files)
 random_runs(imports --imports SEEDS 1..30 MORE_SEEDS 31..60 SEARCH 1..100 BUGS import-over empty-local-copies)
 random_runs(links --links SEEDS 1..100 MORE_SEEDS 101..200 SEARCH 1..2000
             BUGS drop-other-links forget-xattrs MORE_BUGS leave-late-edits)
@@ -211,7 +211,7 @@ random_runs(trips_on_4 --files --days --roaming --hosts 4 SEEDS 1..30 SEARCH 1..
 random_runs(rows_on_10 --hosts 10 SEEDS 1..30)
 random_runs(leases_on_9 --leases --hosts 9 SEEDS 1..7)
 random_runs(all_on_3 --all --hosts 3 SEEDS 100001..100040)
-random_runs(all_on_9 --all --hosts 9 SEEDS 100001..100010)
+random_runs(all_on_9 --all --hosts 9 MORE_SEEDS 100001..100010)
 foreach(name large_clusters a_year a_season)
   add_test(NAME sim_${name} COMMAND kinfs-sim --scenario ${CMAKE_SOURCE_DIR}/tests/cluster/${name}.txt)
   set_tests_properties(sim_${name} PROPERTIES TIMEOUT 3600 PROCESSORS 4)
