@@ -113,6 +113,8 @@ class AntiEntropy : Uses<Run, const Ring, OwnDisk, const Backlog, Effects, Netwo
     std::deque<Bytes> fetch, give;  // keys of items
     ItemSum left_out;               // see `left_out_`
     std::size_t exchanges = 0;      // under way
+    std::size_t given = 0;          // blocks
+    std::size_t given_before = 0;   // the walk last began anew
     void leave_out(const Item& item, bool is_here) {
       left_out.add(item.digest);
       is_here ? ++left_out.items : --left_out.items;

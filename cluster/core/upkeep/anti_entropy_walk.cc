@@ -63,6 +63,16 @@ bool AntiEntropy::go_on(NodeId node, Walk& walk) {
     leave_over(node);
     return false;
   }
+  // A thin line shows only under load. So the walk begins anew whenever its gifts have doubled, and the peer refuses
+  // that if others are sending it these blocks.
+  const bool looks_again = walk.peer_roams && walk.given > 2 * walk.given_before && !walk.give.empty();
+  if (is_equal_pass && looks_again && ring_.lags(node)) {
+    walk = {.place = walk.place,
+            .found = true,
+            .exchanges = walk.exchanges,
+            .given = walk.given,
+            .given_before = walk.given};
+  }
   exchange(node, walk);
   if (walk.exchanges != 0 || walk.has_backlog()) return true;
   if (walk.to_end) {
@@ -440,6 +450,7 @@ void AntiEntropy::give_block(NodeId node, Walk& walk, const Bytes& key) {
   auto write = net_.block_sender.stored(*block_key, node, BlockSender::Order::kAny);
   if (!write) return cannot_give(node, walk.place, write.error());
   run_.count(&Counters::blocks_exchanged);
+  ++walk.given;
   write->age_ms = disk_.age_of(*block_key);
   const auto gift = begin_exchange(node, {.place = walk.place, .gift = true, .row_bytes = write->payload()->size()});
   net_.block_sender.send(peers_.at(node).exchanges, node, std::move(*write), terms(),
