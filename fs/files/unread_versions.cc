@@ -74,8 +74,9 @@ const UnreadVersions::Gone* UnreadVersions::note(const Located& what, const RowI
 bool UnreadVersions::moved(const Located& what, const RowId& to, const Caller& mover) {
   const auto* gone = note(what, to, mover, /*is_removal=*/false);
   if (gone == nullptr) return false;
-  if (to.directory == what.at.directory) {
-    moved_.put(to, {what.at, gone->ended, what.shown->facts.content, gone->since_ms}, 1);
+  const auto process = mover.thread != 0 ? shared_.env.process_of(mover.thread) : std::nullopt;
+  if (process && to.directory == what.at.directory) {
+    moved_.put(to, {what.at, *process, gone->ended, what.shown->facts.content, gone->since_ms}, 1);
     if (moved_.size() > kMostMoved) moved_.erase(moved_.oldest().key);
   }
   if (shared_.rows.history().read_before(what.at, *gone->row, *gone->row->view.plain(), mover, false)) return true;
@@ -126,6 +127,7 @@ Task<Result<Unit>> UnreadVersions::keep_late_edit(RowId aside, Caller remover) {
   moved_.erase(aside);
   const auto& edit = *gone.row->view.plain();
   if (has_common_save(edit.facts.content, moved.content)) co_return Unit{};
+  if (remover.thread == 0 || shared_.env.process_of(remover.thread) != moved.mover) co_return Unit{};
   const auto seen = shared_.rows.history().seen_by(aside, aside.name, *gone.row, edit, remover);
   if (seen && !is_edited_since(edit, seen->shown)) co_return Unit{};
   auto row = co_await shared_.rows.row(moved.from, Freshness::kNow);

@@ -7,7 +7,7 @@
 // as a sibling. A file that still has other names keeps the version under these, and gets no sibling.
 //
 // An edit that arrives in the middle of such a save follows the old file to its new name (fs/mend/late_files.h). It
-// comes back when that name is removed.
+// comes back when the same process removes that name.
 //
 // Threading: inside the strand.
 #pragma once
@@ -58,6 +58,7 @@ class UnreadVersions {
   /// A file that has got another name in its folder.
   struct Moved {
     RowId from;
+    ProcessId mover;
     EventId version{};
     std::vector<Save> content;  // see Facts
     std::int64_t since_ms = 0;

@@ -345,11 +345,20 @@ TEST_F(UnreadAside, WithoutANewFileItWasAMoveAndARemoval) {
   agree({"~new.tmp"});
 }
 
+TEST_F(UnreadAside, APersonRemovesTheOldFile) {
+  set_aside();
+  let_it_follow();
+  MUST(a.mv("~new.tmp", "f"));
+  run("rm");
+  MUST(a.rm("~old.tmp"));
+  mend();
+  agree({"f"});
+}
+
 TEST_F(UnreadAside, AProgramThatHasReadTheEditRemovesIt) {
   set_aside();
   let_it_follow();
   MUST(a.mv("~new.tmp", "f"));
-  run("gzip");
   EXPECT_EQ(a.read("~old.tmp"), "late");
   MUST(a.rm("~old.tmp"));
   mend();
