@@ -107,7 +107,7 @@ class FarHost(WithLaptop):
 
 class Modem(WithLaptop):
     def test_an_upload_fills_the_line_and_not_the_queue(self) -> None:
-        self.upload(0.02)
+        self.upload(0.02)  # without any distance, TCP sends 64 KiB at once
 
     def test_it_also_fills_the_long_line_of_a_phone(self) -> None:
         self.upload(0.12)

@@ -225,6 +225,28 @@ TEST_F(Unread, AThirdHostMakesTheNameBesideTheBackup) {
   EXPECT_EQ(texts(), (Texts{"mine", "third", "unread"}));
 }
 
+TEST_F(Unread, AnotherHostMovesItBackDuringTheSave) {
+  read_and_miss_an_edit();
+  MUST(a.mv("f", "aside"));
+  later();
+  MUST(c.mv("aside", "f"));
+  later();
+  MUST(a.write("f", "mine"));
+  mend();
+  EXPECT_EQ(texts(), (Texts{"mine", "unread"}));
+  EXPECT_EQ(c.read("f"), "mine");
+}
+
+TEST_F(Unread, AnotherHostWritesItsBytesAgainDuringTheSave) {
+  read_and_miss_an_edit();
+  MUST(a.rm("f"));
+  MUST(b.write("f", "unread"));
+  later();
+  MUST(a.write("f", "mine"));
+  EXPECT_EQ(texts(), (Texts{"mine", "unread"}));
+  EXPECT_EQ(c.read("f"), "mine");
+}
+
 TEST_F(Unread, AnEarlierSaveOfThisHostHasTakenTheNameOfTheFileThatWasRead) {
   EXPECT_EQ(c.read("f"), "base");
   cut(a);
