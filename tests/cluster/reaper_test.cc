@@ -223,6 +223,20 @@ TEST_F(ReaperTest, AnOldPutGetsANewClock) {
   EXPECT_GT(done->rows.at(0).clocks.front(), long_ago);
 }
 
+// The history takes a clock without a count for the time of the writer. This host's may be wrong.
+TEST_F(ReaperTest, TheNewClockOfAForwardedPutDoesNotPassForTheTimeOfItsWriter) {
+  auto v = version("late");
+  v.hlc = Hlc::from_ms(now.wall_ms);
+  play();
+  ++now.wall_ms;
+  PutRequest request{VolumeId{2}, partition_key, {RowPut{"k", {}, {v}, {}}}, {}};
+  receive(NodeId{2}, 1'000'000 + ++events, Forward{std::move(request)});
+  ASSERT_EQ(stored("k").versions.size(), 1u);
+  const auto hlc = stored("k").versions.front().hlc;
+  EXPECT_EQ(hlc.physical_ms(), now.wall_ms);
+  EXPECT_NE(hlc, Hlc::from_ms(now.wall_ms));
+}
+
 // A clock that was once a year ahead is for ever in the hybrid one; puts go by the wall clock all the same.
 TEST_F(ReaperTest, AStartWithAClockThatWasAheadLeavesPutsAsTheyAre) {
   now.wall_ms += 365ll * 86'400'000;

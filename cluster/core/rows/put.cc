@@ -336,8 +336,9 @@ std::optional<std::pair<Dot, std::uint64_t>> PutCoordinator::dot_for(Version& ve
   const auto dot = disk_.dots.next();
   if (!dot) return std::nullopt;
   // One that was tried again for that long: with its old clock it would be taken for what was removed long ago.
+  // The count tells the history that this is not the time of the writer (fs/past/records.cc).
   if (version.hlc <= horizon_.limit())
-    version.hlc = std::max({run_.next_clock(), Hlc{horizon_.limit().value + 1}, Hlc{row.latest().value + 1}});
+    version.hlc = Hlc{std::max({run_.next_clock(), horizon_.limit(), row.latest()}).value + 1};
   if (horizon_.can_date()) return std::pair(*dot, after);
   effects_.save_record(disk_.dots.note_undated());
   return std::pair(Dot{dot->node, dot->counter + Dot::kFirstUndated}, after + Dot::kFirstUndated);
