@@ -148,6 +148,21 @@ Task<bool> Office::keep_by_command(SimMount& mount, std::uint64_t folder, std::s
   co_return false;
 }
 
+bool Office::note_choice(SimMount& mount, std::uint64_t folder, const std::string& plain) {
+  auto& shared = mount.files().shared();
+  const auto id = shared.directory_of(folder);
+  const auto state = id ? shared.rows.known({*id, plain}) : nullptr;
+  if (!state) return false;
+  const auto& row = state->row;
+  auto& events = chosen_[plain];
+  const bool is_overruled = std::ranges::any_of(
+      events, [&](const EventId& event) { return row.context.covers(event) && !row.has_event(event); });
+  for (const auto& one : row.versions) {
+    if (!one.tombstone && one.event.client == shared.rows.own_client()) events.push_back(one.event);
+  }
+  return is_overruled;
+}
+
 Task<Unit> Office::settle(SimMount& mount) {
   const std::string office = kOffice;
   // All hosts turn to the same conflict at about the same time.
@@ -167,7 +182,7 @@ Task<Unit> Office::settle(SimMount& mount) {
   world_.trace(fmt::format("a user on {} keeps {} {}{}", mount.client().host(), text,
                            by_hand ? "by hand" : "by a command", is_done && has_it ? "" : ", and fails"));
   auto& promised = choices_[plain];
-  promised.is_void |= !is_done || !has_it;
+  promised.is_void |= note_choice(mount, folder, plain) || !is_done || !has_it;
   promised.texts.push_back(text);
   co_return Unit{};
 }

@@ -47,11 +47,14 @@ class Office {
   Task<Texts> versions_of(SimMount& mount, std::uint64_t folder, std::string plain);
   Task<bool> keep_by_hand(SimMount& mount, std::uint64_t folder, std::string plain, Texts versions, std::string kept);
   Task<bool> keep_by_command(SimMount& mount, std::uint64_t folder, std::string plain, std::string kept);
+  /// Notes what the mount's user has put anew. Returns whether an earlier choice has reached this host and is gone.
+  bool note_choice(SimMount& mount, std::uint64_t folder, const std::string& plain);
 
   World& world_;
   const bool has_power_cuts_;
   std::map<std::string, Promised> lines_, choices_;         // by plain name
   std::set<std::pair<std::string, std::size_t>> settlers_;  // plain name and host
+  std::map<std::string, std::vector<EventId>> chosen_;      // by plain name
   std::size_t versions_ = 0;                                // of each conflict
   std::uint32_t next_thread_ = MountEnv::kFirstOfServer;
   std::uint64_t saves_ = 0;
