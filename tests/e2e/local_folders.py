@@ -247,6 +247,9 @@ class Near(WithLocalFolders):
         self.sh(1, "mkdir -p p/q")
         self.fill_on_both("p/q/d")
         self.sh(1, "rm -r p/q")
+        for host in self.lab.each():  # host 2 lacks the folder from the removal's arrival until it has come back
+            self.lab.kinfs(host, "sync").check_returncode()
+        self.lists(2, "p/q", "d")
         self.is_held_by("p/q/d", "host2", seen_on=[2])
         self.sh(2, "touch p/q/shared")
         self.lists(1, "p/q", "shared")
