@@ -64,7 +64,10 @@ std::optional<Shown> OlderReads::base_for(const RowId& name, const View& view, c
   // Among siblings, a version of this mount may lie on another branch than the one that was read.
   const auto others = digest_of_others(now.facts, own);
   if (!view.has_siblings() && (others == 0 || others == read.others)) return now;
-  return stand_in_for(read.version, read.file == 0 || read.file == digest_of_file(now.facts), now);
+  // The file that follows an editor's backup goes on as the same one. Beside siblings, only the marker tells that.
+  const bool was_set_aside = std::ranges::any_of(
+      view.trails, [&](const Trail& one) { return one.facts.is_backup && digest_of_file(one.facts) == read.file; });
+  return stand_in_for(read.version, read.file == 0 || read.file == digest_of_file(now.facts) || was_set_aside, now);
 }
 
 std::size_t OlderReads::bytes() const { return reads_.size() * kOlderReadBytes + marks_.size() / 8; }

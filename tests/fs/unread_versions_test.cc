@@ -600,6 +600,23 @@ TEST_F(Unread, LinkersOnTwoHostsReplaceALibraryInTurn) {
   EXPECT_EQ(texts(), Texts{"linked by a"});
 }
 
+TEST_F(Unread, ASaveBesideABackupAndASiblingIsNoRebuild) {
+  read_and_miss_an_edit("f", "sibling");
+  MUST(a.write("f", "read"));
+  later();
+  run("server");
+  ASSERT_EQ(a.read("f"), "read");
+  ASSERT_EQ(c.read("f"), "read");
+  MUST(c.mv("f", "f~"));
+  MUST(c.write("f", "unread"));
+  MUST(c.rm("f~"));
+  later();
+  run("server");
+  MUST(a.rm("f"));
+  MUST(a.write("f", "mine"));
+  EXPECT_EQ(texts(), (Texts{"mine", "sibling", "unread"}));
+}
+
 TEST_F(Unread, ACheckoutReplacesAFileThatAnEarlierRunHasRead) {
   MUST(a.mkdir(".git"));
   MUST(a.write(".git/index", "index"));
