@@ -182,7 +182,8 @@ Task<Unit> Office::settle(SimMount& mount) {
   world_.trace(fmt::format("a user on {} keeps {} {}{}", mount.client().host(), text,
                            by_hand ? "by hand" : "by a command", is_done && has_it ? "" : ", and fails"));
   auto& promised = choices_[plain];
-  promised.is_void |= note_choice(mount, folder, plain) || !is_done || !has_it;
+  promised.is_void |= !is_done || !has_it;
+  if (note_choice(mount, folder, plain)) promised.texts.clear();
   promised.texts.push_back(text);
   co_return Unit{};
 }
