@@ -1,7 +1,7 @@
 # libFuzzer comes with clang, but the clang of Debian 12 cannot compile kinfs. So g++ does, and main.cc counts edges.
 if(NOT KINFS_FUZZ)
-  # Other builds have a compile command for the linter.
-  add_library(kinfs-fuzz OBJECT EXCLUDE_FROM_ALL main.cc parsers.cc)
+  # Other builds only compile it, so that they show when a change breaks it. The linter needs that command too.
+  add_library(kinfs-fuzz OBJECT main.cc parsers.cc)
   target_link_libraries(kinfs-fuzz PRIVATE kinfs_cli kinfs_mem_store)
   return()
 endif()
