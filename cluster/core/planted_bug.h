@@ -56,6 +56,7 @@ enum class PlantedBug : std::uint32_t {
   kLeaveLoops,            // directories that were moved into each other stay so
   kLeaveOldNames,         // names keep leading to where a directory was
   kLeaveLateEdits,        // edits stay under the name that their file had
+  kDropReflogs,           // a daemon keeps only the plain version of a reflog of git
   kTakeUnseen,            // an owner takes an exclusive put although it has something that the writer has not seen
   kLookOnce,              // a coordinator decides on one without looking again at what it has itself
   kVouchForContested,     // a dot covers the one of an exclusive put that only others have taken

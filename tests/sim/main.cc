@@ -98,6 +98,7 @@ const std::map<std::string, PlantedBug> kBugs{
     {"count-rows-alone", PlantedBug::kCountRowsAlone},
     {"leave-late-files", PlantedBug::kLeaveLateFiles},
     {"leave-loops", PlantedBug::kLeaveLoops},
+    {"drop-reflogs", PlantedBug::kDropReflogs},
     {"leave-old-names", PlantedBug::kLeaveOldNames},
     {"leave-late-edits", PlantedBug::kLeaveLateEdits},
     {"forget-writers", PlantedBug::kForgetWriters},
