@@ -25,7 +25,7 @@ kinfs_proto(kinfs_fs fs/format format)
 # The history, as a mount shows it below .kinfs/.
 add_library(kinfs_past STATIC past/folder.cc past/reader.cc past/requests.cc past/times.cc past/tree.cc past/views.cc
             past/records.cc past/access_check.cc past/present.cc past/forgetter.cc past/snapshots.cc
-            past/returns.cc past/rights_chain.cc past/mass_change.cc)
+            past/returns.cc past/rights_chain.cc past/mass_change.cc past/saves.cc)
 target_link_libraries(kinfs_past PUBLIC kinfs_settle)
 
 add_library(kinfs_restore STATIC restore/archive.cc

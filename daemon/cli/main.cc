@@ -239,7 +239,9 @@ void add_history(CLI::App& app, Words& w, Run& run) {
   l->add_option("PATH", w.history.path, "a file or folder in a mount; it may have been removed")
       ->required()
       ->check(is_word);
-  l->add_flag("--json", w.history.json, "one object a line: path, name, time, host, size, state, until, copy");
+  l->add_flag("--all", w.history.lists_all, "also the states of files that were being written, and editors' own files");
+  l->add_flag("--json", w.history.json,
+              "one object a line: path, name, time, host, size, state, unfinished, until, copy");
   l->callback([&] { run = [&] { return log_versions(w.history); }; });
   auto* r = app.add_subcommand("restore", "bring back a removed file or folder, or an earlier state");
   r->add_option("PATH", w.restore.path, "a file or folder in a mount")->required()->check(is_word);

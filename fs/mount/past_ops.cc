@@ -135,17 +135,29 @@ void get_past_user_xattr(fuse_req_t req, fuse_ino_t number, const std::string& n
       });
 }
 
+VersionNote note_of(const PastNode& file) {
+  const auto& of = file.record;
+  const auto& directory = file.layers.front().id;
+  return {.name = file.sibling.empty() ? of.name : file.sibling,
+          .host = of.version.host,
+          .came_ns = of.from_ns,
+          .went_ns = of.went_ns,
+          .size = of.size,
+          .fate = file.was_replaced ? Fate::kReplaced : of.fate,
+          .body = of.name == kBodyName ? directory : DirectoryId{},
+          .is_body_live = file.is_body_live,
+          .id = file_id(of.version.event),
+          .is_unfinished = file.is_unfinished,
+          .is_interim = file.is_interim,
+          .is_from_elsewhere = file.source.folder != directory};
+}
+
 void past_getxattr(fuse_req_t req, fuse_ino_t number, const char* name, std::size_t size) {
   if (std::string_view(name).starts_with("user.")) return get_past_user_xattr(req, number, name, size);
   with_past_node(req, number, [&](const PastNode& node) {
     auto all = past_xattrs(req, node.entry);
-    const auto& of = node.record;
     if (node.kind == PastNode::Kind::kLine) all[kVersionXattr] = {};
-    if (node.kind == PastNode::Kind::kFile) {
-      const auto body = of.name == kBodyName ? node.layers.front().id : DirectoryId{};
-      all[kVersionXattr] = pack(
-          VersionNote{of.name, of.version.host, of.from_ns, of.went_ns, of.size, of.fate, body, node.is_body_live});
-    }
+    if (node.kind == PastNode::Kind::kFile) all[kVersionXattr] = pack(note_of(node));
     return all.contains(name) ? reply_xattr_value(req, all.at(name), size) : fuse_reply_err(req, ENODATA);
   });
 }

@@ -14,6 +14,9 @@ inline constexpr const char* kPastFolder = ".kinfs";
 inline constexpr const char* kLocalHasNoPast =
     "local folders are in no history or snapshot, so its files do not come back";
 
+/// The words of a restore for a version that is unfinished (saves.h).
+inline constexpr const char* kWasBeingWritten = "a program was still writing this version, so it may be incomplete";
+
 /// A file below .kinfs/ has a packed VersionNote here. The folder with the versions of a file has an empty value.
 inline constexpr const char* kVersionXattr = "system.kinfs.version";
 
@@ -24,8 +27,13 @@ struct VersionNote {
   Fate fate = Fate::kLive;
   DirectoryId body{};  // tells the files with hard links apart; else zero
   bool is_body_live = false;
+  Digest128 id{};                                  // is the same under each path that leads to the version
+  bool is_unfinished = false, is_interim = false;  // see saves.h
+  bool is_from_elsewhere = false;                  // it was in another directory than the path that has led to it
+  static constexpr int kFirstFields = 8;
   static auto fields(auto& v) {
-    return std::tie(v.name, v.host, v.came_ns, v.went_ns, v.size, v.fate, v.body, v.is_body_live);
+    return std::tie(v.name, v.host, v.came_ns, v.went_ns, v.size, v.fate, v.body, v.is_body_live, v.id, v.is_unfinished,
+                    v.is_interim, v.is_from_elsewhere);
   }
 };
 

@@ -32,8 +32,9 @@ struct LineRow {
 using SeenVersions = std::set<std::tuple<NamePlace, EventId, std::size_t>>;
 
 /// Takes the versions of `row` into `out`, and the rows to which they lead into `rows`.
-void follow_row(const LineRow& row, const PastFolder& folder, const DirectoryId& first, std::deque<LineRow>& rows,
+void follow_row(const LineRow& row, const FolderPtr& read, const DirectoryId& first, std::deque<LineRow>& rows,
                 SeenVersions& seen, std::vector<LineVersion>& out) {
+  const auto& folder = *read;
   const auto& versions = folder.versions(row.place.second);
   const auto is_of_file = [&](const PastVersion& one) {
     return !row.file || row.file->is_same_file(facts_of(one.version));
@@ -81,7 +82,7 @@ void follow_row(const LineRow& row, const PastFolder& folder, const DirectoryId&
     } else if (!record.is_gap()) {
       const bool had_name = !seems_later && record.went_ns > row.named_ns && record.version.hlc >= linked;
       out.push_back({row.place.first, record, had_name ? std::min(record.went_ns, row.until_ns) : 0,
-                     last_moment(record, row.pointer ? *row.pointer : record)});
+                     last_moment(record, row.pointer ? *row.pointer : record), read});
     }
   }
 }
@@ -313,7 +314,7 @@ Task<Result<std::vector<LineVersion>>> PastReader::line(NamePlace place, std::in
   for (rows.push_back({place, until_ns}); !rows.empty(); rows.pop_front()) {
     auto read = co_await part(rows.front().place.first, rows.front().place.second, least_ns);
     if (!read) co_return pass(std::move(read));
-    follow_row(rows.front(), **read, place.first, rows, seen, out);
+    follow_row(rows.front(), *read, place.first, rows, seen, out);
   }
   std::ranges::sort(out, {},
                     [](const LineVersion& one) { return std::pair(one.record.version.hlc, one.record.version.event); });

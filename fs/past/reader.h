@@ -27,6 +27,7 @@ struct LineVersion {
   PastVersion record;
   std::int64_t left_ns = 0;  // when it could last be opened through the directory that was asked for; 0: never
   std::optional<PastMoment> last;  // at which it had its name
+  FolderPtr folder;                // has its row
 };
 
 /// The name for which PastReader::part() reads only the directory's own row.

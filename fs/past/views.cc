@@ -4,6 +4,7 @@
 
 #include "fs/format/keys.h"
 #include "fs/format/links.h"
+#include "fs/past/saves.h"
 #include "fs/past/times.h"
 
 namespace kinfs::fs {
@@ -50,6 +51,66 @@ PastNode version_node(std::string name, const LineVersion& version, const PastNo
   out.source = {layer.id, version.last, {version.directory, version.record.name}, version.record.version};
   return out;
 }
+
+/// Whether the version is that of `file`, or one from which it stems.
+bool is_in_past_of(const Shown& file, const PastVersion& one) {
+  if (one.fate == Fate::kLive)
+    return one.version.event == file.version.event || std::ranges::count(file.dots, one.version.dot) != 0;
+  return one.was_in_row() && file.facts.has_seen(facts_of(one.version).self);
+}
+
+/// The versions of one row, as the folder of one of its names has them.
+struct NamedLine {
+  const std::string& name;
+  const PastNode::Layer& layer;
+  const std::vector<LineVersion>& all;
+  const std::map<std::string, Shown>& live;
+
+  /// Whether it is the version of another name in a conflict, or an ancestor of that one alone.
+  bool is_of_sibling(const PastVersion& one) const {
+    const auto own = live.find(name);
+    if (own == live.end() ? one.fate != Fate::kLive : is_in_past_of(own->second, one)) return false;
+    return std::ranges::any_of(live, [&one](const auto& other) {
+      return other.second.entry.type != FileType::kDirectory && is_in_past_of(other.second, one);
+    });
+  }
+  /// Whether the version was renamed, and this line has its bytes under the new name.
+  bool goes_on(const PastVersion& renamed) const {
+    const auto there = std::ranges::find_if(all, [&renamed](const LineVersion& other) {
+      return other.directory == renamed.from.first && other.record.name == renamed.from.second &&
+             other.record.version.hlc > renamed.version.hlc;
+    });
+    return there != all.end() && ends_save(*there->folder, renamed);
+  }
+  /// Returns the last version under the temporary name that `one` had during a save; null if it had none.
+  const PastVersion* temporary_end(const LineVersion& one) const {
+    if (one.directory == layer.id && one.record.name == name) return nullptr;
+    const auto* renamed = quick_rename(*one.folder, one.record);
+    return renamed != nullptr && renamed->from.first == one.directory && goes_on(*renamed) ? renamed : nullptr;
+  }
+  /// Whether another version in this line is the same save.
+  bool is_copy(const LineVersion& one) const {
+    const auto& record = one.record;
+    if (record.fate != Fate::kMoved) return is_repeated(*one.folder, record);
+    // The first hard link moves a file into a body.
+    return record.from.second == kBodyName ? goes_on(record) : temporary_end(one) != nullptr;
+  }
+  PastNode node(const std::string& label, const LineVersion& one) const {
+    const auto& record = one.record;
+    auto out = version_node(label, one, layer);
+    out.is_unfinished = is_unfinished(*one.folder, record);
+    if (out.is_unfinished) out.name += kUnfinishedEnding;
+    out.is_interim = is_interim(*one.folder, record) || temporary_end(one) != nullptr;
+    out.was_replaced = is_replaced_by_save(*one.folder, record);
+    const auto own = live.find(name);
+    if (own == live.end() || !is_in_past_of(own->second, record)) return out;
+    // Hosts that have saved equal bytes share one name.
+    out.is_interim |= record.fate == Fate::kLive && record.version.event != own->second.version.event;
+    const auto has_it = [&record](const auto& other) { return is_in_past_of(other.second, record); };
+    if (!own->second.plain && std::ranges::count_if(live, has_it) == 1) out.sibling = name;
+    return out;
+  }
+};
 
 /// Returns the rows that may show `name`; all, if it is empty.
 std::vector<std::string> rows_for(const PastFolder& folder, const std::string& name) {
@@ -223,6 +284,7 @@ Task<Result<PastNodes>> PastViews::of_folder(const PastNode& parent, const std::
     auto folder = co_await reading;
     if (!folder) co_return pass(std::move(folder));
     for (const auto& row : rows_for(**folder, name)) {
+      if (parent.kind == PastKind::kVersions && name.empty() && is_temporary_name(**folder, layer.id, row)) continue;
       for (auto& one : names_in_view(parent, **folder, row)) {
         // A program may write to a file long after its folder was removed.
         if (one.record->from_ns > layer.until_ns && one.record->was_in_row()) continue;
@@ -278,6 +340,7 @@ Task<Result<PastNodes>> PastViews::of_name(const PastNode& parent, const std::ve
     if (file.record->is_gap() && parent.kind != PastKind::kVersions) continue;
     if (is_untimely) file.shown.name = linked_name(file.shown, first.shown.name);
     auto node = file_node(file.shown.name, file.shown.entry, *file.record, entry.body.value_or(first.layer.id));
+    node.is_unfinished = file.shown.facts.writer && is_unfinished(body ? *body : *first.folder, *file.record);
     if (parent.kind == PastKind::kVersions) {
       node = {
           .kind = PastKind::kLine, .name = file.shown.name, .layers = parent.layers, .record = {first.record->name}};
@@ -358,11 +421,31 @@ Task<Result<PastNodes>> PastViews::of_line(const PastNode& parent, const std::st
     const NamePlace place{layer.id, parent.record.name};
     auto all = co_await reader_.line(place, layer.until_ns, least_ns);
     if (!all) co_return pass(std::move(all));
+    auto live = co_await live_files(place, least_ns);
+    if (!live) co_return pass(std::move(live));
+    const NamedLine line{parent.name, layer, *all, *live};
     for (const auto& one : *all) {
       auto label = exact_time(one.record.from_ns) + "-" + host_label(one.record.version.host);
       if (const auto count = ++uses[label]; count > 1) label += "-" + std::to_string(count);
-      if (name.empty() || name == label) out.push_back(version_node(label, one, layer));
+      const bool is_meant = name.empty() ? !line.is_copy(one) : name.starts_with(label);
+      if (is_meant && !line.is_of_sibling(one.record)) out.push_back(line.node(label, one));
     }
+  }
+  co_return out;
+}
+
+Task<Result<std::map<std::string, Shown>>> PastViews::live_files(const NamePlace& place, std::int64_t least_ns) {
+  auto folder = co_await reader_.part(place.first, place.second, least_ns);
+  if (!folder) co_return pass(std::move(folder));
+  std::map<std::string, Shown> out;
+  const auto names = (*folder)->names_at(place.second, kNeverNs);
+  const Bytes no_snapshot;
+  for (const auto& one : names) {
+    FolderPtr body;
+    Result<std::vector<PastName>> files = std::vector<PastName>(1, one);
+    if (one.shown.entry.body) files = co_await linked(one.shown, kNeverNs, least_ns, no_snapshot, &body);
+    if (!files) co_return pass(std::move(files));
+    for (const auto& file : *files) out[file.shown.name] = file.shown;
   }
   co_return out;
 }
@@ -371,17 +454,9 @@ Task<Result<PastNodes>> PastViews::of_bases(const PastNode& parent, const std::s
   const auto& layer = parent.layers.front();
   if (name.empty() || layer.until_ns != kNeverNs) co_return PastNodes();
   const NamePlace place{layer.id, parent.record.name};
-  auto folder = co_await reader_.part(layer.id, place.second, least_ns);
-  if (!folder) co_return pass(std::move(folder));
-  std::map<std::string, Shown> live;
-  const auto names = (*folder)->names_at(place.second, kNeverNs);
-  for (const auto& one : names) {
-    FolderPtr body;
-    Result<std::vector<PastName>> files = std::vector<PastName>(1, one);
-    if (one.shown.entry.body) files = co_await linked(one.shown, kNeverNs, least_ns, parent.snapshot, &body);
-    if (!files) co_return pass(std::move(files));
-    for (const auto& file : *files) live[file.shown.name] = file.shown;
-  }
+  auto files = co_await live_files(place, least_ns);
+  if (!files) co_return pass(std::move(files));
+  auto& live = *files;
   if (name == parent.sibling || !live.contains(name) || !live.contains(parent.sibling)) co_return PastNodes();
   auto one = facts_for_merge(live[parent.sibling], live[name]);
   auto other = facts_for_merge(live[name], live[parent.sibling]);

@@ -4,6 +4,7 @@
 //   at/NAME/PATH              PATH in a snapshot
 //   removed/PATH              the last version of a removed name; all folders lead to these
 //   versions/PATH/            a folder with each version of the file PATH
+//                             (listings leave out the copies that a save makes, and lookups find them: see saves.h)
 //   versions/PATH/base/NAME   the common ancestor of PATH and its sibling NAME
 //
 // The kernel checks permissions, by the rights that the nodes show. That proves nothing for a version which had gone
@@ -59,7 +60,7 @@ struct PastNode {
   /// The directories that have had a folder's path, the latest first. Other nodes have those with their row.
   std::vector<Layer> layers;
   PastVersion record;         // of a file; kLine and kBases have only the name of the row
-  std::string sibling;        // of kBases: the name of the folder above
+  std::string sibling;        // of kBases: the name of the folder above; of a version: the one sibling that has it
   std::int64_t ctime_ns = 0;  // below removed/: when the name was removed; 0 if it is live
   bool is_guarded = false;
   std::int64_t found_ns = 0;  // when it was looked up
@@ -67,6 +68,8 @@ struct PastNode {
   PastSource source;
   std::shared_ptr<const PastWay> way;
   Bytes snapshot;  // the partition key of the one that it shows
+  bool is_unfinished = false, is_interim = false;  // of a file; see saves.h
+  bool was_replaced = false;                       // by a save, although its record says that it was moved
 
   /// Whether it shows a directory of the volume.
   bool is_folder() const { return kind == Kind::kAt || kind == Kind::kRemoved || kind == Kind::kVersions; }
@@ -96,6 +99,8 @@ class PastViews {
   Task<Result<PastNodes>> of_name(const PastNode& parent, const std::vector<Named>& all, std::int64_t least_ns);
   Task<Result<PastNodes>> subfolder(const PastNode& parent, const std::vector<Named>& all, std::int64_t least_ns);
   Task<Result<PastNodes>> of_line(const PastNode& parent, const std::string& name, std::int64_t least_ns);
+  /// Returns the files that a row shows now, by name; for a linked file, those of its body.
+  Task<Result<std::map<std::string, Shown>>> live_files(const NamePlace& place, std::int64_t least_ns);
   Task<Result<PastNodes>> of_bases(const PastNode& parent, const std::string& name, std::int64_t least_ns);
   Task<Result<std::vector<PastName>>> linked(const Shown& pointer, std::int64_t time_ns, std::int64_t least_ns,
                                              const Bytes& snapshot, FolderPtr* body);

@@ -36,7 +36,8 @@ SmallBytes::SmallBytes(Bytes plain) : size_(plain.size()), bytes_(std::move(plai
 Bytes SmallBytes::get() const { return bytes_.size() == size_ ? bytes_ : decompress(bytes_, size_).value(); }
 
 bool PackedFiles::can_pack(const Wanted& one) {
-  if (one.is_directory() || one.body || !one.obstacle.empty() || one.record == nullptr) return false;
+  if (one.is_directory() || one.body || !one.obstacle.empty() || one.record == nullptr || one.is_unfinished)
+    return false;
   const auto again = decode_entry(encode(one.entry));
   return again && *again == one.entry && decode_version(encode_version(one.record->version));
 }

@@ -90,6 +90,7 @@ void Planner::list_for_copy() {
       continue;
     }
     if (!one->only) out_.lines.push_back(restore_line(Line::BACK, path));
+    if (one->is_unfinished) out_.lines.push_back(restore_line(Line::NOTE, path, kWasBeingWritten));
     const auto names = one->names();
     for (auto it = names.rbegin(); it != names.rend(); ++it) {
       const auto& name = it->first;

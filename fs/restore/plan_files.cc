@@ -46,6 +46,7 @@ bool Planner::may_end(const Spot& spot, const Wanted* one) {
 }
 
 void Planner::describe(const Spot& spot, const Wanted& one, RestoreStep* step) const {
+  if (one.is_unfinished) step->lines.push_back(restore_line(Line::NOTE, spot.path, kWasBeingWritten));
   auto entry = one.entry;
   if (drop_privileges(user, &entry))
     step->lines.push_back(restore_line(Line::RIGHTS, spot.path, "its set-id bits and capabilities do not come back"));

@@ -4,6 +4,7 @@
 
 #include "fs/merge/units.h"
 #include "fs/past/control.h"
+#include "fs/past/saves.h"
 #include "fs/past/times.h"
 #include "fs/restore/last_removal.h"
 #include "fs/restore/rights.h"
@@ -322,6 +323,10 @@ Task<Result<Unit>> WantedFinder::judge(Wanted& one, bool is_listed) {
     one.obstacle = "the history had no room for it, or it was forgotten";
   } else if (one.entry.unreadable) {
     one.obstacle = "this release cannot read it; upgrade kinfs on this host";
+  } else if (facts_of(one.record->version).writer) {
+    auto row = co_await archive_.part(home, one.record->name, state_);
+    if (!row) co_return pass(std::move(row));
+    one.is_unfinished = is_unfinished(**row, *one.record);
   }
   co_return Unit{};
 }

@@ -25,6 +25,7 @@ struct Wanted : Thing {
   bool is_near = false;     // a version of the second before stands in
   bool is_log = false;      // of a database that was removed too
   bool is_stale = false;    // it does not fit the last version of that database
+  bool is_unfinished = false;  // see fs/past/saves.h
   WantedRef packed;         // set in a file that PackedFiles has given out
 
   // Only directories have these.

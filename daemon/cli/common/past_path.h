@@ -37,5 +37,10 @@ std::filesystem::path path_along(std::filesystem::path mount, const std::vector<
 const char* fate_word(fs::Fate fate);
 /// Returns the note of a file below .kinfs.
 std::optional<fs::VersionNote> version_note(const std::string& path);
+/// Erases the items whose `note` is that of an interim version, unless there are no others. Returns how many went.
+std::size_t keep_only_saves(auto* all) {
+  const auto is_interim = [](const auto& one) { return one.note.is_interim; };
+  return std::ranges::all_of(*all, is_interim) ? 0 : std::erase_if(*all, is_interim);
+}
 
 }  // namespace kinfs::daemon

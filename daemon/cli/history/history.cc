@@ -44,6 +44,21 @@ Result<void> collect_versions(const PastPath& path, std::vector<Logged>* out) {
   return {};
 }
 
+/// Several paths in a folder lead to a version that was renamed, is linked, or has siblings. It stays under the path
+/// that it had. Each name of a linked file keeps its current version.
+void drop_repeats(std::vector<Logged>* all) {
+  std::ranges::stable_partition(
+      *all, [](const Logged& one) { return !one.note.is_from_elsewhere && one.path.filename() == one.note.name; });
+  const auto key = [](const fs::VersionNote& note) { return std::tuple(note.id, note.came_ns, note.fate); };
+  std::set<decltype(key({}))> seen;
+  std::vector<Logged> out;
+  for (auto& one : *all) {
+    const bool is_current_link = one.note.fate == fs::Fate::kLive && one.note.body != fs::DirectoryId{};
+    if (seen.insert(key(one.note)).second || is_current_link) out.push_back(std::move(one));
+  }
+  *all = std::move(out);
+}
+
 int has_no_past(const std::string& path) {
   return give_up(
       {Errc::kNotFound, pasteable(path) + " is not in the history; `kinfs history` shows how far that reaches"});
@@ -119,7 +134,10 @@ int log_versions(const HistoryOptions& options) {
   const auto done = collect_versions(*path, &all);
   if (!done && done.error().code != Errc::kNotFound) return give_up(done.error());
   if (all.empty()) return end_reading(*path, *first, has_no_past(options.path));
+  drop_repeats(&all);
+  const auto left_out = options.lists_all ? 0 : keep_only_saves(&all);
   std::ranges::stable_sort(all, std::greater(), [](const Logged& one) { return one.note.came_ns; });
+  const bool has_unfinished = std::ranges::any_of(all, [](const Logged& one) { return one.note.is_unfinished; });
   for (const auto& [file, copy, note] : all) {
     if (options.json) {
       print_json({{"path", file.string()},
@@ -128,13 +146,20 @@ int log_versions(const HistoryOptions& options) {
                   {"host", note.host},
                   {"size", note.size},
                   {"state", fate_word(note.fate)},
+                  {"unfinished", note.is_unfinished},
                   {"until", note.fate == fs::Fate::kLive ? Json() : Json(fs::exact_time(note.went_ns))},
                   {"copy", copy}});
     } else {
       const auto name = file == path->live() ? note.name : file.lexically_relative(path->live()).string();
-      fmt::print("{}  {:<12} {:>12}  {:<9}  {}\n", fs::local_time(note.came_ns), printable(note.host), note.size,
-                 fate_word(note.fate), pasteable(name));
+      const auto mark = has_unfinished ? fmt::format("{:<12}", note.is_unfinished ? "unfinished" : "") : "";
+      fmt::print("{}  {:<12} {:>12}  {:<9}  {}{}\n", fs::local_time(note.came_ns), printable(note.host), note.size,
+                 fate_word(note.fate), mark, pasteable(name));
     }
+  }
+  if (left_out != 0) {
+    (void)std::fflush(stdout);
+    complain(fmt::format("{} interim version{} not listed; --all lists every version", left_out,
+                         left_out == 1 ? " is" : "s are"));
   }
   tell_of_bound(*path, all.back().note.came_ns);
   return end_reading(*path, *first, kExitDone);

@@ -11,6 +11,7 @@ struct HistoryOptions {
   std::string path;
   fs::HistoryLimits limits;
   bool json = false;
+  bool lists_all = false;  // a log also has the versions that are no saves
 };
 
 /// Without a path, takes the usual mount for `socket_option`.
