@@ -5,6 +5,8 @@
 #include <algorithm>
 
 #include "daemon/web/name_filter.h"
+#include "fs/format/program_files.h"
+#include "fs/past/saves.h"
 
 namespace kinfs::daemon {
 namespace {
@@ -16,20 +18,36 @@ Result<std::vector<std::string>> names_without_link(const std::filesystem::path&
   return OpenPath::folder(folder).and_then([](const OpenPath& open) { return open.names(); });
 }
 
-Result<Json> file_history(const PastPath& path) {
+struct Listed {
+  std::string name;
+  fs::VersionNote note;
+};
+
+Result<Json> file_history(const PastPath& path, bool lists_all) {
   auto names = names_without_link(path.in("versions"));
   if (!names) return pass(std::move(names));
-  Json list = Json::array();
-  for (auto name = names->rbegin(); name != names->rend() && list.size() < kMostListed; ++name) {
-    const auto note = version_note(path.in("versions") / *name);
+  std::vector<Listed> found;
+  std::size_t shown = 0;
+  for (auto name = names->rbegin(); name != names->rend() && shown < kMostListed; ++name) {
+    // A long copy or a database leaves too many states to ask for each, and they must not hide the earlier saves.
+    if (found.size() >= kMostListed && name->ends_with(fs::kUnfinishedEnding)) continue;
+    auto note = version_note(path.in("versions") / *name);
     if (!note) continue;  // it has just gone
-    list.push_back({{"id", percent_encoded(*name)},
-                    {"host", note->host},
-                    {"time", page_time(note->came_ns)},
-                    {"size", note->size},
-                    {"state", fate_word(note->fate)}});
+    shown += lists_all || !note->is_interim ? 1 : 0;
+    found.push_back({*name, std::move(*note)});
   }
-  return Json{{"count", names->size()}, {"versions", std::move(list)}};
+  const auto left_out = lists_all ? 0 : keep_only_saves(&found);
+  Json list = Json::array();
+  for (const auto& [name, note] : found) {
+    if (list.size() == kMostListed) break;
+    list.push_back({{"id", percent_encoded(name)},
+                    {"host", note.host},
+                    {"time", page_time(note.came_ns)},
+                    {"size", note.size},
+                    {"state", fate_word(note.fate)},
+                    {"is_unfinished", note.is_unfinished}});
+  }
+  return Json{{"count", names->size() - left_out}, {"interim", left_out}, {"versions", std::move(list)}};
 }
 
 /// Below .kinfs/removed/, the ctime of a name is the time of its removal.
@@ -64,6 +82,11 @@ Result<Json> folder_history(const ShownTree& tree, const PastPath& path, const W
                 "the history has no " + printable(request["path"]) + (request["at"].empty() ? "" : " of that time"));
   }
   if (!done) return pass(std::move(done));
+  // The filter still finds the swap and lock files that editors have removed.
+  std::erase_if(entries, [&request](const auto& one) {
+    return request["find"].empty() && one.second["is_removed"] == true &&
+           fs::has_role(one.first, fs::ProgramFile::kLitter);
+  });
   Json list = Json::array();
   for (auto& [name, entry] : entries) {
     if (list.size() == kMostListed) break;
@@ -98,7 +121,7 @@ Result<Json> browse_history(const ShownTree& tree, const WebRequest& request) {
   if (!hosts) return pass(std::move(hosts));
   const bool is_file =
       request["at"].empty() && ::lgetxattr(path->in("versions").c_str(), fs::kVersionXattr, nullptr, 0) == 0;
-  auto out = is_file ? file_history(*path) : folder_history(tree, *path, request);
+  auto out = is_file ? file_history(*path, !request["all"].empty()) : folder_history(tree, *path, request);
   if (out) (*out)["unheard"] = hosts->told.unheard();
   return out;
 }

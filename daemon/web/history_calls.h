@@ -9,9 +9,11 @@ namespace kinfs::daemon {
 
 /// Returns {days, bytes, limit, versions} of this host's history.
 Result<Json> history_size(const ShownTree& tree, const WebRequest& request);
-/// For a file at "path", returns {unheard, count, versions[{id, host, time, size, state}]}, the newest first.
+/// For a file at "path", returns {unheard, count, interim, versions[{id, host, time, size, state, is_unfinished}]}, the
+/// newest first. `interim` counts the versions that are left out as no saves; with "all", none is.
 /// For a folder, returns {unheard, count, entries[{path, is_folder, is_removed, time, size}]}: its names "at" a time,
-/// or else the present and the removed ones. "find" leaves only the names that contain it.
+/// or else the present and the removed ones. "find" leaves only the names that contain it; without it, the removed
+/// swap and lock files of editors are left out.
 Result<Json> browse_history(const ShownTree& tree, const WebRequest& request);
 
 using FolderEntries = std::map<std::string, Json>;  // by name

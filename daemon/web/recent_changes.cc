@@ -9,6 +9,7 @@
 #include "daemon/cli/common/mounts.h"
 #include "daemon/cli/common/process.h"
 #include "daemon/cli/tree/file_copy.h"
+#include "fs/format/program_files.h"
 
 namespace kinfs::daemon {
 namespace {
@@ -17,6 +18,20 @@ constexpr std::size_t kMostChanges = 50;
 constexpr int kMostScannedNames = 20'000;
 constexpr int kGatherChangesMs = 200;  // one save raises several events
 constexpr int kWatchAgainMs = 30'000;
+constexpr std::int64_t kSavePauseMs = 10'000;  // the longest pause between two steps of one save
+
+std::string_view name_in(std::string_view path) { return path.substr(path.rfind('/') + 1); }
+
+/// Whether the event renames a file within its folder.
+bool renames_file(const TreeEvent& event) {
+  const std::filesystem::path from = event.other, to = event.path;
+  std::error_code ignored;
+  return event.kind == TreeEvent::Kind::kMoved && from.parent_path() == to.parent_path() && !is_directory(to, ignored);
+}
+
+bool is_temporary(std::string_view path) {
+  return name_in(path) == fs::kVimProbeName || fs::has_role(name_in(path), fs::ProgramFile::kTemporary);
+}
 
 const char* change_word(TreeEvent::Kind kind) {
   using enum TreeEvent::Kind;
@@ -82,15 +97,40 @@ void RecentChanges::add_newest_files() {
   }
 }
 
+bool RecentChanges::join_save(Change* change) const {
+  using enum TreeEvent::Kind;
+  auto& event = change->event;
+  const auto just_before = [&](std::string TreeEvent::*field, const std::string& path) {
+    const auto old = std::ranges::find_if(changes_, [&](const Change& one) { return one.event.*field == path; });
+    return old != changes_.end() && std::abs(change->time_ms - old->time_ms) < kSavePauseMs ? &*old : nullptr;
+  };
+  const auto* last = just_before(&TreeEvent::path, event.kind == kMoved ? event.other : event.path);
+  const bool was_new = last != nullptr && last->is_new;
+  if (event.kind == kRemoved && last != nullptr && is_temporary(event.path)) {
+    // The old file was set aside if another one has taken its name.
+    if (was_new || (last->event.kind == kMoved && just_before(&TreeEvent::path, last->event.other) != nullptr))
+      return false;
+  }
+  const auto* aside = just_before(&TreeEvent::other, event.path);
+  const bool takes_old_name = aside != nullptr && is_temporary(aside->event.path);
+  if (event.kind == kCreated ? takes_old_name : was_new && !is_temporary(event.path) && renames_file(event))
+    event.kind = kChanged;
+  change->is_new = event.kind == kCreated || (event.kind == kChanged && event.other.empty() && was_new);
+  return !fs::has_role(name_in(event.path), fs::ProgramFile::kLitter);
+}
+
 void RecentChanges::add(Change change) {
   if (change.event.other.ends_with("/" + unfinished_name()))
     change.event = {TreeEvent::Kind::kChanged, change.event.path};
   const std::lock_guard lock(mutex_);
   ++serial_;
   if (change.event.path.ends_with("/" + unfinished_name())) return;  // a restore is at work
+  const bool is_listed = join_save(&change);
   std::erase_if(changes_, [&](const Change& old) {
     return old.event.path == change.event.path || old.event.path == change.event.other;
   });
+  if (!is_listed) return;
+  if (change.event.kind != TreeEvent::Kind::kMoved) change.event.other.clear();
   const auto place = std::ranges::lower_bound(changes_, change.time_ms, std::greater(), &Change::time_ms);
   changes_.insert(place, std::move(change));
   if (changes_.size() > kMostChanges) changes_.pop_back();
@@ -104,7 +144,7 @@ void RecentChanges::set_trouble(std::string words) {
 Json RecentChanges::shown() const {
   const std::lock_guard lock(mutex_);
   Json list = Json::array();
-  for (const auto& [event, time_ms] : changes_) {
+  for (const auto& [event, time_ms, is_new] : changes_) {
     list.push_back({{"event", change_word(event.kind)},
                     {"path", tree_.for_page(event.path)},
                     {"from", tree_.for_page(event.other)},

@@ -23,11 +23,15 @@ class RecentChanges {
   struct Change {
     TreeEvent event;
     std::int64_t time_ms = 0;
+    bool is_new = false;  // the name was made by this change, or by the ones just before it
   };
   void run();
   Result<void> follow(const MountWatch& mount);
   void add_newest_files();
   void add(Change change);
+  /// Turns a step of an editor's save into a change of the saved file. Returns false if the list needs no entry for it.
+  /// The caller holds the mutex.
+  bool join_save(Change* change) const;
   void set_trouble(std::string words);
   /// Waits for a change of the mounts, for `fd` or the timeout. Returns false if the thread must end.
   bool wait(const MountWatch& mount, int fd, int timeout_ms) const;

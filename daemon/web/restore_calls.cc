@@ -111,7 +111,8 @@ Result<Json> restore_as_copy(const ShownTree& tree, const WebRequest& request) {
   auto path = tree.past(request);
   if (!path) return pass(std::move(path));
   const auto source = tree.source(request);
-  if (auto note = source.and_then(note_of_version); !note) return pass(std::move(note));
+  auto note = source.and_then(note_of_version);
+  if (!note) return pass(std::move(note));
   if (path->live() == tree.top) return fail(Errc::kInvalid, "only a file can be restored as a copy");
   auto from = OpenPath::folder(source->parent_path());
   if (!from) return pass(std::move(from));
@@ -127,9 +128,11 @@ Result<Json> restore_as_copy(const ShownTree& tree, const WebRequest& request) {
   auto done = finish_copy(copy_unfinished(*from, source->filename(), *st, to, keeping), to, place->name);
   if (!done) return pass(std::move(done));
   if (::fsync(to.fd()) != 0) return failure_at("sync", to.path());
-  if (to.path() == path->live().parent_path()) return Json{{"message", "Restored as " + printable(place->name)}};
-  return Json{
-      {"message", fmt::format("Its folder is gone, so it is in {}, which only you can open", printable(to.path()))}};
+  const auto where =
+      to.path() == path->live().parent_path()
+          ? "Restored as " + printable(place->name)
+          : fmt::format("Its folder is gone, so it is in {}, which only you can open", printable(to.path()));
+  return Json{{"message", note->is_unfinished ? where + "; " + fs::kWasBeingWritten : where}};
 }
 
 }  // namespace kinfs::daemon

@@ -1,10 +1,12 @@
 """Tests that a history reads like a list of saves: in kinfs log, in .kinfs/versions, in a restore and on the page."""
 import contextlib
 import os
+from urllib.parse import unquote
 
 import lab as e2e
+import web_lab
 from history import ANNA, BERT, Past, kinfs, moment
-from lab import wait_until, write
+from lab import read, wait_until, write
 
 PIECE = 100_000
 
@@ -137,6 +139,34 @@ class Saves(Past):
         self.lists(sibling, other + ["f replaced 1"])
         kinfs("resolve", "--host", "host2", self.path(1, "f"))
         self.assertCountEqual([v["size"] for v in self.log(1, "")], range(1, 6))
+
+
+class Page(web_lab.WebTest):
+    def test_a_history_has_the_saves(self):
+        copy_slowly(self.path(1, "film"))
+        wait_until(lambda: not self.ask("history", path="film")["versions"][0].get("is_unfinished", True), 3, "a close")
+        saves, every = self.ask("history", path="film"), self.ask("history", path="film", all="yes")["versions"]
+        self.assertEqual(([v["size"] for v in saves["versions"]], saves["count"], saves["interim"]), ([300_000], 1, 2))
+        self.assertEqual([v["is_unfinished"] for v in every], [False, True, True])
+        half = {"path": "film", "version": unquote(every[1]["id"])}
+        self.assertIn("incomplete", self.ask("preview", **half)["notes"][0]["words"])
+        self.assertIn("incomplete", self.ask("copy", method="POST", **half)["message"])
+        self.assertEqual(len(read(self.path(1, "film (restored)"))), 2 * PIECE)
+
+    def test_recent_changes_have_no_temporary_names(self):
+        def changes():
+            return {(one["event"], one["path"], one["from"]) for one in self.ask("overview")["changes"]["list"]}
+
+        names = ("letter", "script", "text", "notes.tmp")
+        for name in names:
+            write(self.path(1, name), "1")
+        wait_until(lambda: len(changes()) == 4, 3, "the page follows the folder")
+        save_like_office(self.path(1, "letter"), b"2")
+        e2e.must("sed", "-i", "s/1/2/", self.path(1, "script"))
+        save_with_vim(self.path(1, "text"))
+        os.utime(self.path(1, "notes.tmp"))
+        wanted = {("changed", name, "") for name in names}
+        wait_until(lambda: changes() == wanted, 3, lambda: f"{changes()} is {wanted}")
 
 
 if __name__ == "__main__":

@@ -6,6 +6,7 @@ import subprocess
 import unicodedata
 
 import lab as e2e
+import saves
 import web_page
 from joining import DONE
 from lab import read, wait_until, write
@@ -144,6 +145,13 @@ class Habits(web_page.BrowserTest):
             write(self.path(2, name), "text")
             self.browser.open(self.link + "#overview")
             self.browser.shows("#changes", name)
+
+    def test_a_history_shows_unfinished_versions_on_request(self) -> None:
+        saves.copy_slowly(self.path(2, "film"))
+        self.browser.open(self.link + "#history/film")
+        self.browser.shows("main", "2 interim versions")
+        self.browser.click("main button", "Show all")
+        self.lists("main .pill.warn", ["unfinished"] * 2)
 
     def test_a_stopped_daemon_is_named(self) -> None:
         self.browser.open(self.link + "#history")

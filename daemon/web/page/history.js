@@ -67,8 +67,10 @@ export async function offerRestore(query, time, bytes) {
 
 function versionRow(path, version) {
   const onclick = () => offerRestore({path, version: version.id}, version.time, version.size);
+  const origin = `${version.is_unfinished ? 'Still being written' : 'Saved'} on ${version.host}`;
   return h('li',
-    h('div.grow', h('strong', date(version.time)), h('p.muted', `Saved on ${version.host} · ${size(version.size)}`)),
+    h('div.grow', h('strong', date(version.time)), h('p.muted', `${origin} · ${size(version.size)}`)),
+    version.is_unfinished && h('span.pill.warn', 'unfinished'),
     h(`span.pill.${STATE_TONES[version.state]}`, version.state),
     h('button.even', {onclick}, version.state === 'current' ? 'View' : 'View or restore'));
 }
@@ -86,16 +88,16 @@ function entryRow({path, is_folder: isFolder, is_removed: isRemoved, time, size:
 export class HistoryView {
   /** `at` is in milliseconds since 1970; 0 is the present. */
   constructor(page, path, at) {
-    Object.assign(this, {page, path, at, find: ''});
+    Object.assign(this, {page, path, at, find: '', all: ''});
   }
 
   cue({changes, status}) {
-    return [this.at || changes.serial, this.find, status.hosts.map(host => host.state)].join();
+    return [this.at || changes.serial, this.find, this.all, status.hosts.map(host => host.state)].join();
   }
 
   async load() {
-    const {path, at, find} = this;
-    this.found = {at, ...await ask('history', {...queryFor(path, at), find: encodeURIComponent(find)})};
+    const {path, at, find, all} = this;
+    this.found = {at, ...await ask('history', {...queryFor(path, at), find: encodeURIComponent(find), all})};
   }
 
   drawTools() {
@@ -114,12 +116,18 @@ export class HistoryView {
   }
 
   drawList() {
-    const {error, versions, entries, at, count: total} = this.found;
+    const {error, versions, entries, at, interim, count: total} = this.found;
     if (error) return empty('Nothing to show', withCode(error));
     if (total === 0) return empty('Nothing here', this.find && 'No name fits the filter.');
     const rows = versions ? versions.map(version => versionRow(this.path, version)) :
       entries.sort(byName).map(entry => entryRow(entry, at));
-    return h('ul.rows', rows, total > rows.length && h('li.muted', `${total - rows.length} more are not shown.`));
+    const onclick = () => {
+      this.all = 'yes';
+      this.page.load();
+    };
+    return h('ul.rows', rows, total > rows.length && h('li.muted', `${total - rows.length} more are not shown.`),
+      interim > 0 && h('li', h('span.grow.muted', `${count(interim, 'interim version')} between these saves`),
+        h('button', {onclick}, 'Show all')));
   }
 
   draw(overview) {
