@@ -14,7 +14,7 @@ target_sources(kinfs_cli PRIVATE local/ignored_files.cc local/local.cc local/loc
                local/per_host.cc)
 target_sources(kinfs_cli PRIVATE pins/not_here.cc pins/pin.cc)
 target_sources(kinfs_cli PRIVATE conflicts/choice.cc conflicts/conflicts.cc conflicts/diff.cc conflicts/merge.cc
-               conflicts/merge_editor.cc conflicts/resolve.cc conflicts/siblings.cc)
+               conflicts/file_merge.cc conflicts/merge_editor.cc conflicts/resolve.cc conflicts/siblings.cc)
 target_sources(kinfs_cli PRIVATE history/history.cc history/restore.cc history/restore_copy.cc
                history/restore_progress.cc history/snapshot.cc)
 target_sources(kinfs_cli PRIVATE import/import.cc import/import_command.cc import/import_offer.cc

@@ -58,15 +58,6 @@ int append_to_exclude(const std::filesystem::path& file, const std::string& line
   return is_done ? 0 : errno;
 }
 
-/// Returns the top of the working tree that has the folder `here`.
-std::optional<std::filesystem::path> working_tree_of(std::filesystem::path here) {
-  for (std::error_code failed; !path_exists(here / ".git/HEAD") && !is_regular_file(here / ".git", failed);
-       here = here.parent_path()) {
-    if (here == here.parent_path()) return std::nullopt;
-  }
-  return here;
-}
-
 Result<void> exclude_copy(const std::filesystem::path& top, const std::string& name, const std::string& copy) {
   const auto file = exclude_file_of_git(top);
   struct stat git {};
@@ -86,6 +77,14 @@ Result<void> exclude_copy(const std::filesystem::path& top, const std::string& n
 }
 
 }  // namespace
+
+std::optional<std::filesystem::path> working_tree_of(std::filesystem::path here) {
+  for (std::error_code failed; !path_exists(here / ".git/HEAD") && !is_regular_file(here / ".git", failed);
+       here = here.parent_path()) {
+    if (here == here.parent_path()) return std::nullopt;
+  }
+  return here;
+}
 
 Result<void> ignore_copy_too(const OpenPath& folder, const std::string& name, const std::string& copy, bool is_folder) {
   std::error_code failed;

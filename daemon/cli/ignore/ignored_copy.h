@@ -2,11 +2,16 @@
 // that a person has chosen, so each such copy gets a line of its own in info/exclude.
 #pragma once
 
+#include <filesystem>
+#include <optional>
 #include <string>
 
 #include "daemon/cli/tree/open_path.h"
 
 namespace kinfs::daemon {
+
+/// Returns the top of git's working tree that has the folder `here`, an absolute path without symbolic links.
+std::optional<std::filesystem::path> working_tree_of(std::filesystem::path here);
 
 /// Call it before `copy` gets its name in `folder`, beside `name`. Does nothing unless git ignores `name` and would add
 /// `copy`. Root writes with the rights of the repository's owner. Fails with kRefused if the line cannot be written.
