@@ -234,7 +234,7 @@ Task<Result<Unit>> ControlService::decide(DirectoryId directory, settle::Decisio
   if (!folder.allows(W_OK | X_OK)) co_return fail(Errc::kAccess, "you may not write to its folder; ask the owner");
   auto contest = co_await decider_.look(directory, decision.file());
   if (!contest) co_return pass(std::move(contest));
-  auto allowed = folder.check_decision(contest->row->view, decision.has_text());
+  auto allowed = folder.check_decision(contest->row->view, decision.has_text() || decision.has_content_of());
   if (!allowed) co_return pass(std::move(allowed));
   std::vector<RowId> rows(1, contest->at);
   for (const auto& link : contest->links) rows.push_back(link.body);
@@ -242,11 +242,36 @@ Task<Result<Unit>> ControlService::decide(DirectoryId directory, settle::Decisio
     co_return fail(Errc::kBusy, "a program has it open for writing; close that first");
   }
   if (decision.only_checks()) co_return Unit{};
-  std::optional<Bytes> text;
+  std::optional<MergedContent> text;
   if (decision.has_text()) text = std::move(*decision.mutable_text());
-  auto done = co_await decider_.decide(*contest, kept - siblings.begin(), std::move(text));
+  const auto index = static_cast<std::size_t>(kept - siblings.begin());
+  Result<Unit> done;
+  if (decision.has_content_of()) {
+    const RowId source{directory, decision.content_of()};
+    done = co_await decide_with_file(*contest, index, source, user);
+  } else {
+    done = co_await decider_.decide(*contest, index, std::move(text));
+  }
   for (const auto* inode : shared_.inodes.files_at(contest->at)) shared_.stale_names.push_back(shared_.name_of(*inode));
   co_return done;
+}
+
+Task<Result<Unit>> ControlService::decide_with_file(Contest contest, std::size_t kept, RowId source,
+                                                    settle::User user) {
+  if (!is_file_name(source.name)) co_return fail(Errc::kInvalid, "the request names no file");
+  auto row = co_await shared_.rows.row(source, Freshness::kNow);
+  if (!row) co_return pass(std::move(row));
+  const auto* file = (*row)->view.plain();
+  if (file == nullptr || file->entry.type != FileType::kRegular || file->entry.body || file->entry.unreadable)
+    co_return fail(Errc::kRefused, "the file with the result has gone; run the command again");
+  if (!Permission(user, file->entry).allows(R_OK)) co_return fail(Errc::kAccess, "you may not read the result");
+  const auto connections = shared_.client.connections();
+  auto copy = co_await files_.reviver().copy(file->entry, contest.row->view.names.at(kept).entry.file_id);
+  if (!copy) co_return pass(std::move(copy));
+  std::optional<MergedContent> content = *copy;
+  auto done = co_await decider_.decide(std::move(contest), kept, std::move(content));
+  if (!done) co_return done;
+  co_return co_await files_.reviver().confirm_copy(file->entry, *copy, connections);
 }
 
 }  // namespace kinfs::fs

@@ -35,6 +35,8 @@ class ControlService {
  private:
   Task<Result<settle::Answer>> answer_local(std::uint64_t node, settle::Request request, settle::User user);
   Task<Result<Unit>> decide(DirectoryId directory, settle::Decision decision, settle::User user);
+  /// The merged content is that of the file `source`, which the user must be allowed to read.
+  Task<Result<Unit>> decide_with_file(Contest contest, std::size_t kept, RowId source, settle::User user);
   Task<Result<Unit>> read_siblings(DirectoryId directory, settle::File file, settle::User user);
   Task<Result<Unit>> move_beside(DirectoryId directory, settle::MoveBeside names, settle::User user);
 

@@ -287,8 +287,8 @@ Task<Result<Unit>> Reviver::confirm_copy(Entry from, Entry made, std::uint64_t s
   return parts_.holder.confirm_copy(std::move(from), std::move(made), since);
 }
 
-Task<Result<Entry>> Reviver::copy(Entry entry) {
-  return parts_.holder.copy(std::move(entry), file_id(shared_.client.next_event()));
-}
+Task<Result<Entry>> Reviver::copy(Entry entry) { return copy(std::move(entry), file_id(shared_.client.next_event())); }
+
+Task<Result<Entry>> Reviver::copy(Entry entry, FileId id) { return parts_.holder.copy(std::move(entry), id); }
 
 }  // namespace kinfs::fs

@@ -53,6 +53,8 @@ class Reviver {
   Task<Result<Unit>> move_beside(Revival from, std::string name);
   /// Returns `entry` as a file of its own, and copies its blocks.
   Task<Result<Entry>> copy(Entry entry);
+  /// Does the same, as a version of the file `id`.
+  Task<Result<Entry>> copy(Entry entry, FileId id);
   /// See BlockHolder::confirm_copy().
   Task<Result<Unit>> confirm_copy(Entry from, Entry made, std::uint64_t since);
 

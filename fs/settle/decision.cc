@@ -91,20 +91,23 @@ Task<Result<Contest>> Decider::look(DirectoryId directory, settle::File file) {
   co_return contest;
 }
 
-Task<Result<Entry>> Decider::with_text(Entry entry, Bytes text) {
-  entry.content.clear();
-  entry.root.reset();
-  entry.size = entry.holes = 0;
-  entry.blocks_synced = false;
+Task<Result<Entry>> Decider::with_text(Entry entry, MergedContent text) {
+  const auto stored = std::holds_alternative<Entry>(text) ? std::get<Entry>(text) : Entry{};
+  entry.content = stored.content;
+  entry.root = stored.root;
+  entry.size = stored.size;
+  entry.holes = stored.holes;
+  entry.blocks_synced = stored.blocks_synced;
   entry.mtime_ns = env_.wall_ns();
+  if (std::holds_alternative<Entry>(text)) co_return entry;
   FileContent content(client_, blocks_, kVolumeHome, entry);
-  auto done = co_await content.write(0, std::move(text));
+  auto done = co_await content.write(0, std::get<Bytes>(std::move(text)));
   if (done) done = co_await content.seal(entry, SyncedBlocks::kWritten);
   if (!done) co_return pass(std::move(done));
   co_return entry;
 }
 
-Task<Result<Unit>> Decider::decide(Contest contest, std::size_t kept, std::optional<Bytes> text) {
+Task<Result<Unit>> Decider::decide(Contest contest, std::size_t kept, std::optional<MergedContent> text) {
   const auto& view = contest.row->view;
   const auto& parent = view.names.at(kept);
   Result<Entry> entry = parent.entry;

@@ -4,6 +4,8 @@
 // Threading: inside the strand.
 #pragma once
 
+#include <variant>
+
 #include "fs/content/block_cache.h"
 #include "fs/rows/link_rows.h"
 #include "fs/settle/settle.pb.h"
@@ -17,6 +19,9 @@ struct Contest {
   std::vector<Unlinked> links;  // of the siblings that were linked once; `row` shows their bodies
 };
 
+/// The result of a merge: its bytes, or an entry whose blocks are stored under the file id of the kept version.
+using MergedContent = std::variant<Bytes, Entry>;
+
 class Decider {
  public:
   Decider(Client& client, Env& env, RowClient& rows, BlockCache& blocks)
@@ -27,12 +32,12 @@ class Decider {
   Task<Result<Contest>> look(DirectoryId directory, settle::File file);
   /// Keeps the name with the number `kept`, with `text` as its content if that is set. Fails with kNotFound, and
   /// changes nothing, if the row has changed.
-  Task<Result<Unit>> decide(Contest contest, std::size_t kept, std::optional<Bytes> text);
+  Task<Result<Unit>> decide(Contest contest, std::size_t kept, std::optional<MergedContent> text);
 
  private:
   /// A file that was once linked meets its own body as a sibling, if one host saves it by rename and one in place.
   Task<Result<Contest>> with_bodies(RowId at, RowPtr row);
-  Task<Result<Entry>> with_text(Entry entry, Bytes text);
+  Task<Result<Entry>> with_text(Entry entry, MergedContent text);
 
   Client& client_;
   Env& env_;
