@@ -187,9 +187,10 @@ void add_conflicts(CLI::App& app, Words& w, Run& run) {
   d->add_option("PATH", w.diff.path, "a file or folder in a mount")->required()->check(is_word);
   d->add_flag("--base", w.diff.base, "show what each version has changed since the common ancestor");
   d->callback([&] { run = [&] { return diff(w.diff); }; });
-  auto* m = app.add_subcommand("merge", "merge the versions of a text file; exit 1 when the conflict stays");
+  auto* m = app.add_subcommand("merge", "merge the versions of a file; exit 1 when the conflict stays");
   m->add_option("PATH", w.merge.paths, "files or folders in a mount")->required()->check(is_word);
-  m->add_option("--tool", w.merge.tool, "for overlaps, instead of $EDITOR: meld, kdiff3, vimdiff, code, or a command")
+  m->add_option("--tool", w.merge.tool,
+                "for overlaps and other files than texts: meld, kdiff3, vimdiff, code, a command")
       ->check(is_word);
   m->add_flag("--no-edit", w.merge.no_edit, "leave files with overlaps as they are")->excludes("--tool");
   m->add_flag("--auto", w.merge.automatic, "from now on, merge below this folder whenever nothing overlaps")

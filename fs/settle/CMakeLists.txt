@@ -7,5 +7,5 @@ kinfs_precompile(core kinfs_settle)
 
 # A library of its own, so that mounts do not load libgit2.
 pkg_check_modules(GIT2 REQUIRED IMPORTED_TARGET libgit2)
-add_library(kinfs_text STATIC text.cc text_form.cc)
+add_library(kinfs_text STATIC text.cc text_form.cc text_versions.cc)
 target_link_libraries(kinfs_text PUBLIC kinfs_fs PRIVATE PkgConfig::GIT2)

@@ -37,8 +37,6 @@ std::size_t count_markers(ByteView text) {
   return count;
 }
 
-Bytes whole_lines(const Bytes& text) { return text.empty() || text.ends_with('\n') ? text : text + '\n'; }
-
 Result<MergedText> merge_lines(const std::optional<Bytes>& ancestor, const Text& ours, const Text& theirs) {
   // libgit2 would take an empty side for unchanged.
   if (!ancestor && ours.bytes.empty() != theirs.bytes.empty()) {
@@ -80,24 +78,15 @@ Result<MergedText> merge_texts(const std::optional<Bytes>& ancestor, const Text&
   for (const auto bytes : {ancestor ? ByteView(*ancestor) : "", ByteView(ours.bytes), ByteView(theirs.bytes)}) {
     if (auto fits = check_text_size(bytes, "a version"); !fits) return pass(std::move(fits));
   }
-  using Ends = TextForm::Ends;
   std::array all{plain_text(ancestor.value_or(theirs.bytes)), plain_text(ours.bytes), plain_text(theirs.bytes)};
-  const auto base = all[0].form, one = all[1].form, other = all[2].form;
-  const auto two_encodings = fail(Errc::kFormat, "the versions have different encodings; save both in the same one");
-  if (one.encoding != other.encoding && std::min(one.encoding, other.encoding) != TextForm::Encoding::kAscii)
-    return two_encodings;
-  const bool has_mixed_ends = std::max({base.ends, one.ends, other.ends}) == Ends::kMixed;
-  for (auto& text : all) {
-    if (!has_mixed_ends) text.bytes = with_line_ends(text.bytes, "\r\n", "\n");
-  }
+  auto form = merged_form(all[0].form, all[1].form, all[2].form);
+  if (!form) return pass(std::move(form));
+  for (auto& text : all) text.bytes = with_plain_ends(text.bytes, *form);
   auto out = merge_lines(ancestor ? std::optional(std::move(all[0].bytes)) : std::nullopt,
                          {ours.label, std::move(all[1].bytes)}, {theirs.label, std::move(all[2].bytes)});
   if (!out) return out;
-  const auto ends =
-      one.ends == Ends::kNone || (one.ends == base.ends && other.ends != Ends::kNone) ? other.ends : one.ends;
-  if (!has_mixed_ends && ends == Ends::kCrLf) out->bytes = with_line_ends(out->bytes, "\n", "\r\n");
-  auto saved = with_mark(out->bytes, one.mark == base.mark ? other.mark : one.mark);
-  if (!saved) return two_encodings;
+  auto saved = in_form(out->bytes, *form);
+  if (!saved) return pass(std::move(saved));
   out->bytes = std::move(*saved);
   return out;
 }

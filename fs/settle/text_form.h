@@ -4,6 +4,7 @@
 #include <optional>
 
 #include "storage/base/bytes.h"
+#include "storage/base/result.h"
 
 namespace kinfs::fs {
 
@@ -23,8 +24,19 @@ struct PlainText {
 };
 /// Bytes that only begin like UTF-16 stay as they are.
 PlainText plain_text(ByteView saved);
-/// Does the opposite. Returns nullopt if UTF-16 is wanted, and `bytes` are no UTF-8.
-std::optional<Bytes> with_mark(ByteView bytes, TextForm::Mark mark);
+/// Returns the form of a merge: each change of a side holds. Fails with kFormat for two encodings.
+Result<TextForm> merged_form(TextForm base, TextForm one, TextForm other);
+/// Returns PlainText::bytes with LF in place of CRLF, unless the merge has the `form` of mixed line ends.
+Bytes with_plain_ends(ByteView bytes, TextForm form);
+/// Undoes with_plain_ends() and plain_text(). Fails with kFormat if UTF-16 is wanted, and `bytes` are no UTF-8.
+Result<Bytes> in_form(ByteView bytes, TextForm form);
+/// Adds a line end if the last line lacks one.
+Bytes whole_lines(const Bytes& text);
+
+bool is_utf8(ByteView bytes);
+/// These two convert to and from UTF-8. The second returns nullopt if Latin-1 lacks a character.
+Bytes from_latin1(ByteView bytes);
+std::optional<Bytes> to_latin1(ByteView bytes);
 /// Replaces one kind of line ends by another.
 Bytes with_line_ends(ByteView bytes, ByteView from, ByteView to);
 

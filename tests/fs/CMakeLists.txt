@@ -44,6 +44,10 @@ add_executable(safe_saves_test fake_client.cc unread_versions_test.cc choice_tes
 target_link_libraries(safe_saves_test PRIVATE kinfs_settle GTest::gtest GTest::gtest_main)
 gtest_discover_tests(safe_saves_test PROPERTIES TIMEOUT 120)
 
+add_executable(text_test text_versions_test.cc)
+target_link_libraries(text_test PRIVATE kinfs_text GTest::gtest GTest::gtest_main)
+gtest_discover_tests(text_test PROPERTIES TIMEOUT 120)
+
 # Not a test: mounts the file layer over the fake ring, to try programs and to measure the kernel's share.
 add_executable(mount_fake EXCLUDE_FROM_ALL fake_client.cc mount_fake.cc)
 target_link_libraries(mount_fake PRIVATE kinfs_fuse fmt::fmt Threads::Threads)

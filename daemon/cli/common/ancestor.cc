@@ -5,8 +5,7 @@
 
 namespace kinfs::daemon {
 
-Result<Bytes> common_ancestor(const std::string& one, const std::string& other) {
-  constexpr std::size_t kMostAncestorBytes = 64 << 20;
+Result<std::string> ancestor_path(const std::string& one, const std::string& other) {
   auto path = past_path(one);
   if (!path) return pass(std::move(path));
   // An ancestor that the mount has looked up a moment ago may be that of other versions.
@@ -17,7 +16,12 @@ Result<Bytes> common_ancestor(const std::string& one, const std::string& other) 
   if (std::filesystem::status_known(status) && !std::filesystem::is_regular_file(status)) {
     return fail(Errc::kNotFound, "no host in reach has a common ancestor in its history");
   }
-  return read_whole_file(base, kMostAncestorBytes);
+  return base.string();
+}
+
+Result<Bytes> common_ancestor(const std::string& one, const std::string& other) {
+  constexpr std::size_t kMostAncestorBytes = 64 << 20;
+  return ancestor_path(one, other).and_then([](const auto& path) { return read_whole_file(path, kMostAncestorBytes); });
 }
 
 }  // namespace kinfs::daemon
