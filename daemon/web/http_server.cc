@@ -15,6 +15,7 @@ namespace {
 constexpr const char* kLoopback = "127.0.0.1";
 constexpr std::size_t kTokenBytes = 16;
 constexpr HeadLimits kPageHeadLimits{32 << 10, 5000};
+constexpr std::int64_t kMostPageBodyBytes = 16 << 20;
 constexpr unsigned kSendTimeoutS = 120;  // a browser may ask where to save a download
 
 /// Whether `user` has started this process, or can act as its user anyway.
@@ -51,8 +52,9 @@ std::optional<WebReply> refusal_of(const BlockingRequest& request, int port) {
     return WebReply{403, kPlainTextType, "Only the page itself may send requests.\n"};
   }
   const auto length = header("content-length");
-  if (request.headers.contains("transfer-encoding") || (!length.empty() && length != "0")) {
-    return WebReply{413, kPlainTextType, "A request must have no body.\n"};
+  if (request.headers.contains("transfer-encoding") ||
+      (!length.empty() && length != std::to_string(request.body.size()))) {
+    return WebReply{413, kPlainTextType, fmt::format("A request may have up to {} MiB.\n", kMostPageBodyBytes >> 20)};
   }
   for (const auto& [name, value] : request.query) {
     if (value.find('\0') != std::string::npos) return WebReply{400, kPlainTextType, "A value has a zero byte.\n"};
@@ -99,11 +101,13 @@ Result<void> serve_http(int port, const WebHandler& handler, const std::function
   const auto screen = [&](int socket, std::string_view head) { return screen_head(socket, head, prefix); };
   const auto answer = [&](const BlockingRequest& request) {
     auto reply = refusal_of(request, bound);
-    if (!reply) reply = handler({request.method == "POST", request.path.substr(prefix.size()), request.query});
+    if (!reply)
+      reply = handler({request.method == "POST", request.path.substr(prefix.size()), request.query, request.body});
     return response_of(std::move(*reply));
   };
   if (!on_ready(fmt::format("http://{}:{}{}", kLoopback, bound, prefix))) return {};
-  const auto served = serve_on_threads(listener.get(), {kPageHeadLimits, kSendTimeoutS, screen, answer});
+  const auto served =
+      serve_on_threads(listener.get(), {kPageHeadLimits, kSendTimeoutS, screen, answer, kMostPageBodyBytes});
   return fail(Errc::kIo, fmt::format("port {} takes no more connections{}; start `kinfs web` again", bound,
                                      served ? "" : ": " + served.error().text));
 }

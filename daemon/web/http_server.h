@@ -2,7 +2,7 @@
 //
 // Every user of the machine and every site in the browser can reach a port on loopback. So a request gets to the
 // handler only if its path begins with a random token, and its Host and Origin are those of this server. The token is
-// no cookie, because browsers send a cookie to all ports of a host. Requests have no body.
+// no cookie, because browsers send a cookie to all ports of a host.
 // Other users can read the token in a browser's arguments, so the owner of the connecting socket is checked too.
 #pragma once
 
@@ -20,6 +20,7 @@ struct WebRequest {
   bool is_post = false;
   std::string path;  // after the token and its slash
   std::multimap<std::string, std::string> query;
+  std::string body;  // of up to 16 MiB
   /// Returns a decoded value of the query, which has no zero byte; empty if it is absent.
   std::string operator[](const std::string& name) const {
     const auto found = query.find(name);

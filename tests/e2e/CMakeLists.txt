@@ -137,6 +137,8 @@ if(TARGET kinfs AND TARGET kinfsd AND TARGET mount.kinfs)
             CleanRestart)
   kinfs_e2e(conflicts 60 QUICK Near.test_automatic_merges Near.test_overlaps_change_nothing_until_the_editor_succeeds
             Near.test_resolve Near.test_ordinary_users)
+  kinfs_e2e(file_merges 40 QUICK Files.test_a_tool_merges_any_file Files.test_keepass Files.test_additions)
+  kinfs_e2e(web_merge 40 PROCESSORS 2 QUICK Merge.test_overlaps_are_decided_and_edited)
   kinfs_e2e(web_server 15 sanitize)
   kinfs_e2e(web_page 50 PROCESSORS 2)
   kinfs_e2e(web_day 50 waits PROCESSORS 2)

@@ -409,15 +409,31 @@ MHD_Response* streamed_body(BlockingResponse::Reader read, std::uint64_t bytes) 
   return body;
 }
 
-/// Responds at the first call, which comes after the headers. So the library reads no body.
-MHD_Result answer_blocking(void* service, MHD_Connection* handle, const char* path, const char* method,
-                           const char* /*version*/, const char* /*data*/, std::size_t* /*size*/, void** /*unused*/) {
+/// The first call comes after the headers, and a response to it makes the library read no body. Otherwise `pieces`
+/// collects the body, until a call brings no more.
+MHD_Result answer_blocking(void* given, MHD_Connection* handle, const char* path, const char* method,
+                           const char* /*version*/, const char* data, std::size_t* size, void** pieces) {
+  const auto& service = *static_cast<const BlockingService*>(given);
+  auto* received = static_cast<std::string*>(*pieces);
+  if (received != nullptr && *size > 0) {
+    received->append(data, std::exchange(*size, 0));
+    return MHD_YES;
+  }
   BlockingRequest request{method, path};
   MHD_get_connection_values(handle, MHD_HEADER_KIND, take_header, &request.headers);
   MHD_get_connection_values_n(handle, MHD_GET_ARGUMENT_KIND, take_argument, &request);
+  if (received != nullptr) {
+    request.body = std::move(*received);
+  } else if (request.headers.contains("content-length") && !request.headers.contains("transfer-encoding")) {
+    const auto length = parse_decimal(request.headers["content-length"]).value_or(0);
+    if (length > 0 && length <= service.most_body_bytes) {
+      *pieces = new std::string;
+      return MHD_YES;
+    }
+  }
   BlockingResponse out;
   try {
-    out = static_cast<const BlockingService*>(service)->answer(request);
+    out = service.answer(request);
   } catch (const std::exception& error) {  // it must not unwind the library
     out.response = {500, fmt::format("{}\n", error.what()), kPlainTextType};
   }
@@ -426,6 +442,10 @@ MHD_Result answer_blocking(void* service, MHD_Connection* handle, const char* pa
   return queue_response(handle, out.response,
                         out.read ? streamed_body(std::move(out.read), out.read_bytes)
                                  : MHD_create_response_from_buffer(body.size(), body.data(), MHD_RESPMEM_MUST_COPY));
+}
+
+void drop_pieces(void* /*unused*/, MHD_Connection* /*handle*/, void** pieces, MHD_RequestTerminationCode /*code*/) {
+  delete static_cast<std::string*>(std::exchange(*pieces, nullptr));
 }
 
 }  // namespace
@@ -438,6 +458,7 @@ Result<void> serve_on_threads(int listener, const BlockingService& service) {
       MHD_start_daemon(kFlags, 0, nullptr, nullptr, answer_blocking, const_cast<BlockingService*>(&service),  //
                        MHD_OPTION_CONNECTION_LIMIT, kMostThreads,                                             //
                        MHD_OPTION_CONNECTION_MEMORY_LIMIT, kHeadBytes,                                        //
+                       MHD_OPTION_NOTIFY_COMPLETED, drop_pieces, nullptr,                                     //
                        MHD_OPTION_CONNECTION_TIMEOUT, service.send_timeout_s, MHD_OPTION_END),
       MHD_stop_daemon);
   if (!library) return fail(Errc::kIo, "libmicrohttpd does not start; the process may lack memory or descriptors");

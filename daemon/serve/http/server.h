@@ -47,12 +47,13 @@ class HttpServer {
   const std::unique_ptr<Impl> impl_;
 };
 
-/// A request to a BlockingService. Its body is never read.
+/// A request to a BlockingService.
 struct BlockingRequest {
   std::string method;
   std::string path;                               // decoded
   std::multimap<std::string, std::string> query;  // decoded; may have zero bytes
   HttpHeaders headers;
+  std::string body;  // see BlockingService::most_body_bytes
 };
 
 struct BlockingResponse {
@@ -70,6 +71,8 @@ struct BlockingService {
   std::function<std::optional<HttpResponse>(int socket, std::string_view head)> screen;
   /// Runs on several threads at once, and may block.
   std::function<BlockingResponse(const BlockingRequest&)> answer;
+  /// A longer body, or one of unknown length, is not read: `answer` then gets the request at once.
+  std::int64_t most_body_bytes = 0;
 };
 
 /// Answers one request of each connection, on a thread of its own. Blocks until another thread calls shutdown(2) on

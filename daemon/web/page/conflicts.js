@@ -1,11 +1,18 @@
 // The view that settles one conflict.
 import {changedWords, fold, lineUp} from './comparison.js';
 import {empty, h, withCode} from './dom.js';
+import {OverlapEditor, textField} from './overlaps.js';
 import {act, address, ask} from './server.js';
 import {count, date, isPicture, lastName, nameText, pathLabel, pathText, size} from './words.js';
 
 const MOST_ROWS = 2000;  // more would make the browser slow
 const SIGNS = {new: '+', old: '−', gone: '−'};
+
+// Unsaved merges, as {path, stamp, editor}. They outlive their view, and their conflict too.
+const drafts = new Set();
+window.addEventListener('beforeunload', event => {
+  if ([...drafts].some(draft => draft.editor.hasWork)) event.preventDefault();
+});
 
 /** Without an index, each search reads the whole tree, so it runs only once a minute. */
 export const conflictCue = ({conflicts}) => conflicts ? conflicts.stamp : new Date().getMinutes();
@@ -14,8 +21,8 @@ export const conflictCue = ({conflicts}) => conflicts ? conflicts.stamp : new Da
 const picture = (src, alt) => h('img', {loading: 'lazy', src, alt});
 
 /** Says how many versions there are, since some may lie outside of the screen. */
-function advice({kind, files, hosts, merged}) {
-  const start = merged === undefined ? 'Keep' : 'Keep all changes, or';
+function advice({kind, files, hosts, merged, overlaps}) {
+  const start = overlaps ? 'Merge the changes, or keep' : merged === undefined ? 'Keep' : 'Keep all changes, or';
   const choice = kind === 'file' ? `one of ${count(files[0].versions.length, 'version')}` : 'the versions of one host';
   return `${start} ${choice} (${hosts}). ` +
     'The others go to the history, unless that is turned off.';
@@ -37,14 +44,65 @@ export class ConflictView {
     const latest = await ask('conflict', {path: this.path});
     if (!this.conflict || this.conflict.error) this.conflict = latest;
     this.isOutdated = latest.stamp !== this.conflict.stamp;
+    const {path, conflict: {stamp, overlaps}} = this;
+    this.draft = overlaps && (this.drafts.find(draft => draft.stamp === stamp) ||
+      {path, stamp, editor: new OverlapEditor(overlaps)});
+    if (this.draft) drafts.add(this.draft);
+  }
+
+  get drafts() {
+    return [...drafts].filter(draft => draft.path === this.path);
+  }
+
+  leaveSettled() {
+    this.drafts.forEach(draft => drafts.delete(draft));
+    location.hash = 'conflicts';
+  }
+
+  async saveMerge() {
+    const {conflict: {path, stamp}, draft: {editor, editor: {text, later}}} = this;
+    // After Back, the work on the later step goes on unless this one has changed.
+    if (later && later.from === text) return this.showEditor(later.editor);
+    const words = ({overlaps}) => overlaps ? 'Not saved yet: another version overlaps' : 'Merged the versions';
+    const answer = await act('merge', {path, stamp, step: editor.overlaps.step}, words, text);
+    if (!answer) return null;
+    if (!answer.overlaps) return this.leaveSettled();
+    if (later) drafts.add({path: this.path, stamp: null, editor: later.editor});
+    editor.later = {from: text, editor: new OverlapEditor(answer.overlaps, editor)};
+    return this.showEditor(editor.later.editor);
+  }
+
+  showEditor(editor) {
+    this.draft.editor = editor;
+    this.page.draw();
+    document.querySelector('.merge .actions button').focus();
+  }
+
+  drawEditor() {
+    const {editor} = this.draft;
+    return editor.draw({draw: () => this.page.draw(), save: this.isOutdated ? null : () => this.saveMerge(),
+      back: () => this.showEditor(editor.earlier)});
+  }
+
+  /** The user's work on versions that have changed since. */
+  drawEarlierTexts() {
+    const discard = draft => () => {
+      drafts.delete(draft);
+      this.page.draw();
+    };
+    const earlier = this.drafts.filter(draft => draft !== this.draft && draft.editor.hasWork);
+    return h('div.earlier', earlier.map(draft => h('section.card',
+      h('div.head', h('h2', 'Your earlier result'), h('button', {onclick: discard(draft)}, 'Discard')),
+      h('p.muted', 'It was not saved, since the versions have changed. Copy what you need.'),
+      textField({'aria-label': 'Your earlier result', readonly: true}, draft.editor.latest.text))));
   }
 
   button(label, choice, success) {
-    const {path, stamp, merged} = this.conflict;
-    const isAdvised = merged === undefined ? !choice.both : choice.merge;
+    const {path, stamp, merged, overlaps} = this.conflict;
+    const isAdvised = merged === undefined ? !choice.both && !overlaps : choice.merge;
     const onclick = async event => {
       if (event.detail > 1) return;  // the rest of a double click that has opened this view
-      if (await act('settle', {path, stamp, ...choice}, success)) location.hash = 'conflicts';
+      if (await act('settle', {path, stamp, ...choice}, success)) this.leaveSettled();
     };
     return h(isAdvised ? 'button.primary' : 'button', {onclick, disabled: this.isOutdated}, label);
   }
@@ -99,22 +157,23 @@ export class ConflictView {
   }
 
   drawFile() {
-    const {files: [{versions}], is_base_ancestor: hasAncestor, merged, shell_path: shellPath} = this.conflict;
+    const {files: [{versions}], merged, merge_note: note, shell_path: shellPath} = this.conflict;
     const columns = versions.map(version => this.versionColumn(version));
-    const areTexts = versions.length > 1 && versions.every(version => version.diff !== undefined);
     if (this.conflict.ancestor) columns.unshift(this.ancestorColumn());
     return [
+      this.draft && this.drawEditor(),
       merged !== undefined && this.drawColumns([{
-        title: 'Merged', about: 'The changes do not overlap, so you can keep them all.', diff: merged,
+        title: 'Merged', diff: merged, about: this.conflict.joins_additions ?
+          'Lines were only added at the end, so you can keep them all. The oldest come first.' :
+          'The changes do not overlap, so you can keep them all.',
         actions: this.button('Keep all changes', {merge: 'yes'}, 'Merged the versions'),
       }]),
       this.drawColumns(columns),
       versions.length > 1 && h('div.actions',
         this.button(versions.length > 2 ? 'Keep all as files' : 'Keep both', {both: 'yes'}, 'Kept each version'),
         h('span.muted', 'Each sibling becomes a file, with its host in its name.')),
-      merged === undefined && areTexts &&
-        h('p.muted', hasAncestor ? 'The changes overlap. ' : 'No common ancestor was found. ',
-          'To join the versions in your editor, run ', h('code', `kinfs merge ${shellPath}`)),
+      note && h('p.muted', `This file cannot be merged here: ${note}. In a terminal, run `,
+        h('code', `kinfs merge ${shellPath}`)),
     ];
   }
 
@@ -134,13 +193,14 @@ export class ConflictView {
     const {conflict} = this;
     if (!conflict) return null;
     const back = h('a.muted', {href: '#conflicts'}, '← All conflicts');
-    if (conflict.error) return [back, empty('Nothing to compare', withCode(conflict.error))];
+    if (conflict.error) return [back, empty('Nothing to compare', withCode(conflict.error)), this.drawEarlierTexts()];
     return [
       h('div.title', back, h('h1', pathText(conflict.path)), h('p.muted', advice(conflict))),
       h('div', {role: 'alert'}, this.isOutdated ?
         h('div.banner.warn.spread', 'This conflict has changed since you opened it.',
           h('button', {onclick: () => this.page.open()}, 'Look again')) :
         conflict.obstacle && h('p.banner.warn', `This cannot be settled now: ${conflict.obstacle}`)),
+      this.drawEarlierTexts(),
       conflict.kind === 'file' ? this.drawFile() : this.drawUnit(),
     ];
   }

@@ -1,6 +1,6 @@
 // Builds and updates elements. Strings always become text nodes, so no name or content is ever parsed as HTML.
 
-const HANDLERS = ['onclick', 'onchange', 'oninput'];
+const HANDLERS = ['onclick', 'onchange', 'oninput', 'onkeydown'];
 const SHAPES = ['svg', 'g', 'circle', 'line', 'path', 'text', 'title'];
 const ICONS = {
   check: 'M5 12.5l4.5 4.5L19 7.5',
@@ -51,6 +51,7 @@ function patch(old, fresh) {
     }
     for (const name of HANDLERS) old[name] = fresh[name];
     if (old.type === 'checkbox') old.checked = fresh.checked;
+    if (old.type === 'textarea' && old.value !== fresh.value) old.value = fresh.value;
     (fresh.hasAttribute('data-keyed') ? patchKeyed : patchChildren)(old, fresh);
   }
 }

@@ -114,10 +114,12 @@ window.addEventListener('acted', () => {
 document.addEventListener('click', event => {
   if (event.detail > 1 && event.target.closest('button:not(#pager *)')) event.stopPropagation();
 }, true);
-document.addEventListener('keydown', event => event.repeat && event.key === 'Enter' && event.preventDefault());
+document.addEventListener('keydown', event => {
+  if (event.repeat && event.key === 'Enter' && !event.target.closest('textarea')) event.preventDefault();
+});
 document.addEventListener('visibilitychange', () => page.poll());
 document.addEventListener('keydown', event => {
-  if (event.ctrlKey || event.altKey || event.metaKey || event.target.closest('input, dialog')) return;
+  if (event.ctrlKey || event.altKey || event.metaKey || event.target.closest('input, textarea, dialog')) return;
   if (event.key === 'Escape') show('notice');
   const tab = Object.keys(TABS)[event.key - 1];
   if (tab) location.hash = tab;

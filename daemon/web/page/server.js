@@ -10,9 +10,9 @@ export function address(call, query = {}) {
 }
 
 /** Returns the answer, or {error} with words for the user. Never throws. */
-export async function ask(call, query, method = 'GET') {
+export async function ask(call, query, method = 'GET', body = undefined) {
   try {
-    const response = await fetch(address(call, query), {method});
+    const response = await fetch(address(call, query), {method, body});
     if (response.headers.get('Content-Type') === 'application/json') return await response.json();
     return {error: await response.text() || response.statusText};
   } catch {
@@ -24,19 +24,23 @@ export async function ask(call, query, method = 'GET') {
 let lastControl = null;
 document.getElementById('view').addEventListener('focusin', event => lastControl = event.target);
 
-/** Makes a call that changes something, once for each query, and shows the outcome. Returns whether all succeeded. */
-export async function act(call, queries, success) {
+/**
+ * Makes a call that changes something, once for each query, and shows the outcome. `success` is a text, or makes one of
+ * the first answer. Returns that answer if all have succeeded, and else false.
+ */
+export async function act(call, queries, success, body) {
   const view = document.getElementById('view');
   if (view.inert) return false;
   view.inert = true;
   notify('busy', 'Working…');
   const answers = [];
-  for (const query of [queries].flat()) answers.push(await ask(call, query, 'POST'));
+  for (const query of [queries].flat()) answers.push(await ask(call, query, 'POST', body));
   view.inert = false;
   (view.contains(lastControl) ? lastControl : view).focus({preventScroll: true});
   const error = answers.map(answer => answer.error || '').join('\n').trim();
   const failure = Array.isArray(queries) ? 'Not all of that has worked' : 'That did not work';
-  notify(error ? 'bad' : 'good', error ? failure : success, error || answers.map(answer => answer.message).join(''));
+  const title = typeof success === 'function' ? success(answers[0]) : success;
+  notify(error ? 'bad' : 'good', error ? failure : title, error || answers.map(answer => answer.message).join(''));
   window.dispatchEvent(new Event('acted'));
-  return !error;
+  return !error && (answers[0] || {});
 }
