@@ -187,7 +187,7 @@ class Page(BrowserTest):
         for name in names:
             self.browser.open(f"{self.link}#conflicts/{name}")
             self.browser.shows("h1", name)
-            self.browser.value("document.querySelector('.fold')?.click()")
+            self.browser.value("document.querySelector('.column .fold')?.click()")
             shown = [self.browser.texts(f".column:nth-child({i + 1}) .line:not(.gap, .gone) span") for i in range(3)]
             self.assertCountEqual(filter(None, shown), written[name])
 
