@@ -68,7 +68,7 @@ class Day(web_page.BrowserTest):
         place = page.value(TOP_OF_ROW % 299)
         page.click("li a", "notes/300")
         page.shows(".column", "Common ancestor")
-        self.assertCountEqual(page.texts("mark"), ["Monday", "noon", "Friday", "ten o'clock"])
+        self.assertCountEqual(page.texts(".column mark"), ["Monday", "noon", "Friday", "ten o'clock"])
         self.look("words")
         self.says(DONE, "resolve", "--newest", "notes/000", "notes/001", host=3)
         page.click("button", "Keep both")
