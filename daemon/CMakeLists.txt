@@ -3,6 +3,7 @@ kinfs_layer_root(daemon daemon)
 find_package(nlohmann_json REQUIRED)
 find_package(tomlplusplus REQUIRED)
 find_package(CLI11 REQUIRED)
+find_package(ZLIB REQUIRED)
 pkg_check_modules(SYSTEMD REQUIRED IMPORTED_TARGET libsystemd)
 pkg_check_modules(PROMETHEUS REQUIRED IMPORTED_TARGET prometheus-cpp-core zlib)
 
@@ -29,9 +30,10 @@ target_sources(kinfs_host PRIVATE host/tree/pins.cc host/tree/pin_keeper.cc host
 target_sources(kinfs_host PRIVATE host/tree/local_surveyor.cc host/past/removals.cc host/status/backups.cc)
 target_sources(kinfs_host PRIVATE host/queue_reader.cc)
 target_sources(kinfs_host PRIVATE host/tree/exclude_keeper.cc host/tree/exclude_search.cc host/tree/exclude_writer.cc)
+target_sources(kinfs_host PRIVATE host/tree/git_bookkeeper.cc host/tree/git_commits.cc host/tree/git_folder.cc)
 target_include_directories(kinfs_host PUBLIC ${daemon_ROOT})
-target_link_libraries(kinfs_host PUBLIC kinfs_queue kinfs_past kinfs_settle kinfs_text kinfs_watch fmt::fmt
-                      PRIVATE spdlog::spdlog)
+target_link_libraries(kinfs_host PUBLIC kinfs_queue kinfs_past kinfs_settle kinfs_git kinfs_text kinfs_watch fmt::fmt
+                      PRIVATE spdlog::spdlog ZLIB::ZLIB)
 
 add_library(kinfs_daemon STATIC serve/admin.cc serve/daemon.cc serve/feed_server.cc serve/local_node.cc
             serve/loop_platform.cc base/config.cc

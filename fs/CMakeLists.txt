@@ -34,6 +34,10 @@ add_library(kinfs_restore STATIC restore/archive.cc
 target_link_libraries(kinfs_restore PUBLIC kinfs_past)
 target_compile_options(kinfs_restore PRIVATE ${KINFS_RUN_ONCE})  # so g++ 14 refuses the precompiled header
 
+# The files of git repositories, for daemons and commands.
+add_library(kinfs_git STATIC git/index.cc git/reflog.cc)
+target_link_libraries(kinfs_git PUBLIC kinfs_fs)
+
 # The calls of commands to a mount.
 add_library(kinfs_control STATIC control/channel.cc control/service.cc control/choices.cc)
 target_link_libraries(kinfs_control PUBLIC kinfs_restore)

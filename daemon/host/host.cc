@@ -133,7 +133,8 @@ void Host::add_services(const Checkpoint& last) {
       CopyService::Parts{node_, store_, *damage_, *index_, *peers_, client(), env, config_.node.bug}, last.copies);
   if (config_.services == HostConfig::Services::kMenders) return;
   const auto compare = std::bind_front(&Host::compute, this);
-  conflicts_ = &add<ConflictCare>(*this, *index_, client(), env, ancestors_from_history(*this, client(), env), compare);
+  conflicts_ = &add<ConflictCare>(*this, *index_, client(), env, ancestors_from_history(*this, client(), env), compare,
+                                  config_.node.bug == cluster::PlantedBug::kDropReflogs);
   add<ExcludeKeeper>(*this, *index_, *conflicts_, client(), env);
   add<PastService>(*history_, node_, client(), env, *peers_, *index_, store_, config_.node.bug);
   add<ForkLog>(store_, node_, FilePaths(store_, *index_));

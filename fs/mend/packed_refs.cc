@@ -5,6 +5,7 @@
 
 #include "fs/content/file_content.h"
 #include "fs/format/keys.h"
+#include "fs/git/refs.h"
 #include "fs/merge/parts.h"
 #include "fs/merge/plain_name.h"
 
@@ -13,27 +14,6 @@ namespace {
 
 constexpr std::size_t kMostPackedBytes = 8 << 20;  // about 120,000 refs; git sorts the branches near the top
 constexpr std::size_t kMostKeptTips = 1000;        // of one sibling
-
-struct PackedRef {
-  std::string_view line, tip, name;
-
-  /// Returns what must not be lost: the commit of a branch, and the name of a tag too.
-  std::string_view worth() const { return name.starts_with("refs/tags/") ? line : tip; }
-};
-
-/// Returns the refs whose names begin with `prefix`. Their lines have the form "HASH NAME".
-std::vector<PackedRef> refs_in(std::string_view text, std::string_view prefix) {
-  constexpr std::size_t kSha1Chars = 40, kSha256Chars = 64;
-  std::vector<PackedRef> out;
-  for (auto end = text.find('\n'); end != std::string_view::npos; text.remove_prefix(end + 1), end = text.find('\n')) {
-    const auto line = text.substr(0, end);
-    const auto space = line.find(' ');
-    if ((space != kSha1Chars && space != kSha256Chars) || !line.substr(space + 1).starts_with(prefix)) continue;
-    if (line.find('\0') != std::string_view::npos) continue;
-    out.push_back({line, line.substr(0, space), line.substr(space + 1)});
-  }
-  return out;
-}
 
 /// Whether the writer of `removal` has saved `packed` since the removed bytes were made. Rows arrive one by one, and an
 /// earlier packed-refs has an earlier tip.
@@ -101,7 +81,7 @@ Task<Result<Unit>> PackedRefs::keep_beside_edit(RowId at, RowPtr row, std::strin
   if (own == packed.names.end()) co_return Unit{};
   auto text = co_await text_of(own->entry);
   if (!text) co_return pass(std::move(text));
-  const auto refs = refs_in(*text, ref);
+  const auto refs = packed_refs_in(*text, ref);
   const auto found = std::ranges::find(refs, ref, &PackedRef::name);
   const auto has_tip = [&](const Shown& one) { return one.entry.content.starts_with(found->tip); };
   if (found == refs.end() || std::ranges::any_of(row->view.names, has_tip)) co_return Unit{};
@@ -116,18 +96,16 @@ Task<Result<Unit>> PackedRefs::keep_from_siblings(DirectoryId folder, std::strin
   auto plain = co_await text_of(packed.plain()->entry);
   if (!plain) co_return pass(std::move(plain));
   std::unordered_set<std::string_view> known;
-  for (const auto& ref : refs_in(*plain, prefix)) known.insert(ref.worth());
+  for (const auto& ref : packed_refs_in(*plain, prefix)) known.insert(ref.worth());
   for (const auto& sibling : packed.names) {
     if (sibling.plain || !may_make_branches(sibling.entry, directory->attributes)) continue;
     auto text = co_await text_of(sibling.entry);
     if (!text) co_return pass(std::move(text));
-    auto refs = refs_in(*text, prefix);
+    auto refs = packed_refs_in(*text, prefix);
     std::erase_if(refs, [&](const PackedRef& ref) { return known.contains(ref.worth()); });
     refs.resize(std::min(refs.size(), kMostKeptTips));
     for (const auto& ref : refs) {
-      std::string name(ref.name.substr(prefix.rfind('/') + 1));
-      std::ranges::replace(name, '/', '+');  // git gc has removed the folders
-      const RowId at{folder, linked_name(sibling, name)};
+      const RowId at{folder, linked_name(sibling, flat_name_of(ref.name))};
       auto row = co_await rows_.row(at, Freshness::kNow);
       if (!row) co_return pass(std::move(row));
       if (!(*row)->row.empty()) continue;  // it is there, or a person has removed it

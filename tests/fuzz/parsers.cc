@@ -18,6 +18,8 @@
 #include "fs/format/acl.h"
 #include "fs/format/facts.h"
 #include "fs/format/place.h"
+#include "fs/git/index.h"
+#include "fs/git/reflog.h"
 #include "fs/locks/kept_locks.h"
 #include "fs/merge/siblings.h"
 #include "fs/past/control.h"
@@ -146,6 +148,8 @@ void texts(const Bytes& input) {
   const fs::Text ours{"ours", input.substr(0, third)}, theirs{"theirs", input.substr(third, third)};
   (void)fs::merge_texts(input.substr(2 * third), ours, theirs);
   (void)fs::has_markers(input, ours, theirs);
+  (void)fs::merge_stashes({{ours.bytes}, {theirs.bytes, input.substr(2 * third)}}, {fs::last_in_reflog(ours.bytes)});
+  if (const auto index = fs::parse_git_index(input)) (void)fs::tracked_paths(*index, *index);
 }
 
 Row sample_row() {

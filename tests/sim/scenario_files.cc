@@ -67,6 +67,16 @@ Result<void> check_words(const std::string& text, std::span<const std::string> w
   return {};
 }
 
+/// Each letter stands for a hash, and for a time.
+std::string reflog_of(std::span<const std::string> letters) {
+  std::string out, before(40, '0');
+  for (const auto& letter : letters) {
+    const std::string hash(before.size(), letter.front());
+    out += fmt::format("{} {} a <a> {} +0000\tto-{}\n", std::exchange(before, hash), hash, +letter.front(), letter);
+  }
+  return out;
+}
+
 }  // namespace
 
 struct ScenarioFiles::Mounted {
@@ -128,6 +138,8 @@ Result<void> ScenarioFiles::step(std::size_t host, const std::vector<std::string
   const auto last = run_to_end(world_, last_name_of(at.mount, words.size() > 3 ? words[3] : ""));
   if (!last) return tl::unexpected<Error>(last.error());
   if (is("save", 5)) return run(at.mount.save(last->folder, last->name, words[4], kScenarioRoot));
+  if (words.size() > 4 && words[2] == "reflog")
+    return run(at.mount.save(last->folder, last->name, reflog_of(std::span(words).subspan(4)), kScenarioRoot));
   if (is("mkdir", 4)) return run(at.mount.mkdir(last->folder, last->name, kScenarioRoot));
   if (is("move", 5) || is("move", 6))
     return run(move_by_steps(at.mount, *last, words[4], words.size() == 6 ? std::stoi(words[5]) : 0));
@@ -136,6 +148,11 @@ Result<void> ScenarioFiles::step(std::size_t host, const std::vector<std::string
   if (words.size() > 4 && words[2] == "find") {
     return run_to_end(world_, at.mount.read(last->folder, last->name, kScenarioRoot)).and_then([&](const Bytes& text) {
       return check_words(text, std::span(words).subspan(4));
+    });
+  }
+  if (is("lacks", 5)) {
+    return run_to_end(world_, at.mount.read(last->folder, last->name, kScenarioRoot)).and_then([&](const Bytes& text) {
+      return text.find(words[4]) == Bytes::npos ? Result<void>() : fail(Errc::kInvalid, "it is: " + text);
     });
   }
   if (is("write", 6))

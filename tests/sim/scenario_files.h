@@ -4,6 +4,8 @@
 //   on HOST move PATH PATH [N]          with N, it gets so many other names on its way
 //   on HOST list PATH NAME ...          the folder has just these names, sorted; "." is the top
 //   on HOST find PATH WORD ...          the file has these words, in this order, and each of them once
+//   on HOST lacks PATH WORD             the file does not have this word
+//   on HOST reflog PATH LETTER ...      saves a reflog of git, whose entries have messages such as "to-a"
 //   on HOST write NAME N blocks|spans   a new file with N leaves: side by side, or each in a span of its own
 //   on HOST holds NAME N blocks         such a file has N leaves, and can be read
 //   on HOST link NAME NAME | on HOST snapshot NAME | on HOST unmount

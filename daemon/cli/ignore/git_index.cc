@@ -1,5 +1,3 @@
-// libgit2 reads the configuration. It cannot read an index that is split or sparse, has no checksum, or uses SHA-256,
-// so IndexReader follows gitformat-index(5).
 #include "daemon/cli/ignore/git_index.h"
 
 #include <fmt/format.h>
@@ -16,7 +14,7 @@
 #include <optional>
 
 #include "daemon/cli/common/mounts.h"
-#include "storage/base/bytes.h"
+#include "fs/git/index.h"
 #include "storage/base/printable.h"
 #include "storage/base/whole_file.h"
 
@@ -24,7 +22,6 @@ namespace kinfs::daemon {
 namespace {
 
 constexpr std::size_t kMostGitIndexBytes = 1 << 30;
-constexpr std::size_t kGitHashBytes[] = {20, 32};
 
 // --- where the files are ---
 
@@ -54,115 +51,9 @@ std::filesystem::path git_folder_of(const std::filesystem::path& folder) {
   return follow_git_pointer(folder, ".git", "gitdir: ", folder / ".git");
 }
 
-// --- the index ---
-
-struct GitIndex {
-  std::vector<std::string> paths;  // empty for an entry that replaces one of the shared index
-  std::string shared;              // the hash of the shared index, in hex; empty unless this one is split
-  std::string removed;             // the entries of the shared index that do not count, as a compressed bitmap
-};
-
-/// After the first read beyond the end, each read gives nothing, and is_good() is false.
-class IndexReader {
- public:
-  explicit IndexReader(std::string_view bytes) : rest_(bytes) {}
-  std::optional<GitIndex> read_index(std::size_t hash_bytes);
-  /// Empties each of `paths` whose bit is set in a bitmap (EWAH). Returns false if that is cut off.
-  bool clear_marked(std::vector<std::string>& paths);
-
- private:
-  bool is_good() const { return is_good_; }
-  std::string_view take(std::size_t count);
-  std::uint64_t number(std::size_t bytes);
-  std::string read_entry(std::uint64_t version, std::size_t hash_bytes, const std::string& previous);
-
-  std::string_view rest_;
-  bool is_good_ = true;
-};
-
-std::string_view IndexReader::take(std::size_t count) {
-  is_good_ &= count <= rest_.size();
-  const auto out = rest_.substr(0, is_good_ ? count : 0);
-  rest_.remove_prefix(out.size());
-  return out;
-}
-
-std::uint64_t IndexReader::number(std::size_t bytes) {
-  std::uint64_t out = 0;
-  for (const unsigned char byte : take(bytes)) out = out << 8 | byte;
-  return out;
-}
-
-std::string IndexReader::read_entry(std::uint64_t version, std::size_t hash_bytes, const std::string& previous) {
-  constexpr std::size_t kStatusBytes = 40, kLongName = 0xfff, kHasMoreFlags = 0x4000;
-  const auto before = rest_.size();
-  take(kStatusBytes + hash_bytes);
-  const auto flags = number(2);
-  if ((flags & kHasMoreFlags) != 0) take(2);
-  std::string path;
-  if (version == 4) {  // begins like the previous path, less so many bytes
-    auto byte = number(1), dropped = byte & 0x7f;
-    while (byte > 0x7f && dropped <= previous.size()) {
-      byte = number(1);
-      dropped = (dropped + 1) << 7 | (byte & 0x7f);
-    }
-    is_good_ &= dropped <= previous.size();
-    path = previous.substr(0, previous.size() - dropped);
-  }
-  path += take(rest_.find('\0'));
-  take(version == 4 ? 1 : 8 - (before - rest_.size()) % 8);
-  is_good_ &= std::min(path.size(), kLongName) == (flags & kLongName) && path.size() <= 4 * std::size_t{PATH_MAX};
-  return path;
-}
-
-std::optional<GitIndex> IndexReader::read_index(std::size_t hash_bytes) {
-  if (take(4) != "DIRC") return std::nullopt;
-  const auto version = number(4), count = number(4);
-  if (version < 2 || version > 4) return std::nullopt;
-  GitIndex out;
-  while (is_good() && out.paths.size() < count)
-    out.paths.push_back(read_entry(version, hash_bytes, out.paths.empty() ? "" : out.paths.back()));
-  while (is_good() && rest_.size() != hash_bytes) {
-    const auto name = take(4), data = take(number(4));
-    if (!is_good()) break;
-    if (name == "link" && data.size() >= hash_bytes) {
-      const auto hash = data.substr(0, hash_bytes);
-      if (hash.find_first_not_of('\0') != std::string_view::npos) out.shared = to_hex(hash);
-      out.removed = data.substr(hash_bytes);
-    } else if (name != "sdir" && (name[0] < 'A' || name[0] > 'Z')) {
-      return std::nullopt;  // only an extension with a capital letter may be passed over
-    }
-  }
-  return is_good() ? std::optional(std::move(out)) : std::nullopt;
-}
-
-bool IndexReader::clear_marked(std::vector<std::string>& paths) {
-  constexpr std::size_t kWordBits = 64;
-  if (rest_.empty()) return true;
-  take(4);
-  IndexReader words(take(number(4) * 8));
-  std::size_t next = 0;
-  const auto apply = [&](std::uint64_t word) {
-    for (std::size_t bit = 0; bit < kWordBits && next < paths.size(); ++bit, ++next) {
-      if ((word >> bit & 1) != 0) paths[next].clear();
-    }
-  };
-  while (words.is_good() && !words.rest_.empty()) {
-    // Bit 0 fills so many words as the next 32 bits say. The last 31 bits count the plain words that follow.
-    const auto head = words.number(8);
-    for (auto run = head >> 1 & 0xffffffff; run > 0 && next < paths.size(); --run) apply(0 - (head & 1));
-    for (auto plain = head >> 33; plain > 0 && words.is_good(); --plain) apply(words.number(8));
-  }
-  return is_good() && words.is_good();
-}
-
-/// The file does not say which hash it uses, but its entries and its end fit only one size.
-std::optional<GitIndex> read_git_index(const std::filesystem::path& path) {
-  const auto bytes = is_plain_file(path) ? read_whole_file(path, kMostGitIndexBytes) : "";
-  for (const auto hash_bytes : kGitHashBytes) {
-    if (auto index = bytes ? IndexReader(*bytes).read_index(hash_bytes) : std::nullopt) return index;
-  }
-  return std::nullopt;
+std::optional<fs::GitIndex> read_git_index(const std::filesystem::path& path) {
+  return is_plain_file(path) ? fs::parse_git_index(read_whole_file(path, kMostGitIndexBytes).value_or(""))
+                             : std::nullopt;
 }
 
 // --- the configuration ---
@@ -222,22 +113,14 @@ bool read_git_config(const std::string& path, const git_repository* repository, 
 
 Result<std::set<std::string>> tracked_by_git(const std::string& folder) {
   const auto git = git_folder_of(folder);
-  std::set<std::string> out;
-  if (!is_plain_file(git / "index")) return out;
+  if (!is_plain_file(git / "index")) return std::set<std::string>();
   auto own = read_git_index(git / "index");
-  auto shared = own && !own->shared.empty() ? read_git_index(git / ("sharedindex." + own->shared)) : GitIndex();
-  if (!own || !shared || !IndexReader(own->removed).clear_marked(shared->paths)) {
-    return fail(Errc::kFormat, (git / "index").string() +
-                                   " cannot be read, so an ignored folder may have files that git tracks; see what "
-                                   "`git status` says there");
-  }
-  for (auto* paths : {&own->paths, &shared->paths}) {
-    for (auto& path : *paths) {
-      if (path.ends_with('/')) path.pop_back();
-      if (!path.empty()) out.insert(std::move(path));
-    }
-  }
-  return out;
+  auto shared = own && !own->shared.empty() ? read_git_index(git / ("sharedindex." + own->shared)) : fs::GitIndex();
+  if (auto paths = own && shared ? fs::tracked_paths(std::move(*own), std::move(*shared)) : std::nullopt)
+    return std::move(*paths);
+  return fail(Errc::kFormat, (git / "index").string() +
+                                 " cannot be read, so an ignored folder may have files that git tracks; see what "
+                                 "`git status` says there");
 }
 
 GitExcludes excludes_of_git(const std::string& folder) {

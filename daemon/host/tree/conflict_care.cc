@@ -83,6 +83,7 @@ std::optional<std::size_t> ConflictCare::count() const {
 void ConflictCare::tick() {
   build_for(kBuildInTickMs);
   merger_.tick();
+  bookkeeper_.tick();
   if (is_merging_ || !index_.is_built()) return;
   const auto now_ms = env_.mono_ms();
   if (!due_ms_ && has_news()) {
@@ -97,7 +98,7 @@ void ConflictCare::tick() {
 void ConflictCare::merge() {
   due_ms_ = again_ms_ = std::nullopt;
   seen_changes_ = index_.changes();
-  if (!index_.may_have_merges()) return;
+  if (index_.contested().empty()) return;
   again_ms_ = env_.mono_ms() + kMergeAgainMs;
   if (!has_all_rows() || access_.node().carries_stolen_rows()) return;  // a merge would pass a thief's text on
   const auto began_ms = env_.mono_ms();
@@ -105,10 +106,16 @@ void ConflictCare::merge() {
   search_ms_ = env_.mono_ms() - began_ms;
   if (!found) return;
   is_merging_ = true;
-  spawn(merger_.merge_all(std::move(*found)), [this](bool is_done) {
+  spawn(settle_all(std::move(*found)), [this](bool is_done) {
     is_merging_ = false;
     if (is_done) again_ms_.reset();
   });
+}
+
+Task<bool> ConflictCare::settle_all(settle::Findings found) {
+  const bool are_kept = co_await bookkeeper_.settle_all(found);
+  const bool are_merged = co_await merger_.merge_all(std::move(found));
+  co_return are_kept&& are_merged;
 }
 
 }  // namespace kinfs::daemon

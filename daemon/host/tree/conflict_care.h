@@ -1,4 +1,4 @@
-// Runs the index of conflicts and the automatic merges beside the node of a host.
+// Runs the index of conflicts and the automatic merges and the bookkeeping of git beside the node of a host.
 //
 // Threading: the thread of the node.
 #pragma once
@@ -6,17 +6,19 @@
 #include "daemon/host/service.h"
 #include "daemon/host/tree/auto_merger.h"
 #include "daemon/host/tree/conflict_index.h"
+#include "daemon/host/tree/git_bookkeeper.h"
 
 namespace kinfs::daemon {
 
 class ConflictCare : public Service {
  public:
   ConflictCare(NodeAccess& access, RowIndex& rows, Client& client, fs::Env& env, AutoMerger::FindAncestor ancestor,
-               AutoMerger::Compute compute)
+               AutoMerger::Compute compute, bool drops_reflogs)
       : access_(access),
         env_(env),
         index_(access.store(), rows, {access.node().self(), client.host()}),
-        merger_(client, env, std::move(ancestor), std::move(compute)) {}
+        merger_(client, env, ancestor, std::move(compute)),
+        bookkeeper_(access.store(), rows, client, env, std::move(ancestor), drops_reflogs) {}
 
   /// fs::kConflictsCommand fails with kUnsupported if the asker must read the tree instead.
   std::vector<Command> commands() override;
@@ -31,15 +33,18 @@ class ConflictCare : public Service {
 
  private:
   Result<Bytes> answer(const Arguments& arguments);
-  bool has_news() const { return index_.may_have_merges() && index_.changes() != seen_changes_; }
+  bool has_news() const { return !index_.contested().empty() && index_.changes() != seen_changes_; }
   void build_for(std::int64_t duration_ms);
   Result<settle::Findings> find_all() const;
   void merge();
+  /// Returns false if something has failed for a reason that may pass.
+  Task<bool> settle_all(settle::Findings found);
 
   NodeAccess& access_;
   fs::Env& env_;
   ConflictIndex index_;
   AutoMerger merger_;
+  GitBookkeeper bookkeeper_;
   std::uint64_t seen_changes_ = 0;
   std::optional<std::int64_t> due_ms_;    // of the next merges
   std::optional<std::int64_t> again_ms_;  // after merges have failed; the daemon does not wake for it

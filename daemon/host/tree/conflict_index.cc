@@ -37,20 +37,14 @@ void ConflictIndex::note(const RowKey& key, const Row& row) {
   if (!directory || fs::is_local(*directory)) return;
   const fs::RowId at{*directory, std::string(fs::name_of(key.sort_key))};
   if (key.sort_key.empty()) {
-    if (!asks_for_merges(row)) {
-      merging_.erase(*directory);
-    } else {
-      merging_.insert(*directory);
-    }
-    ++changes_;  // other users may have asked, or have got rights
+    ++changes_;  // other users may have asked for merges, or have got rights
   } else if (at.name.empty()) {
     ++changes_;  // the directory may have moved
   } else if (fs::is_contested(row, at.name)) {
     contested_.insert(at);
     ++changes_;
   } else {
-    contested_.erase(at);
-    if (at.name == fs::kBodyName) ++changes_;  // a sibling may point to it
+    if (contested_.erase(at) != 0 || at.name == fs::kBodyName) ++changes_;  // a sibling may point to a body
   }
 }
 

@@ -26,11 +26,9 @@ class ConflictIndex {
   /// Fails with kUnsupported until is_built(), if rows could not be read, and if there are so many conflicts that the
   /// search would hold the daemon up.
   Result<settle::Findings> find(const settle::Search& search) const;
-  /// Whether there are conflicts, and any directory has fs::kAutoMerge.
-  bool may_have_merges() const { return !contested_.empty() && !merging_.empty(); }
   /// Returns the rows with siblings; for a linked file, its body.
   const std::set<fs::RowId>& contested() const { return contested_; }
-  /// Grows when a conflict may have come to lie below such a directory.
+  /// Grows when a conflict changes or ends, and when it may have come to lie below a directory with fs::kAutoMerge.
   std::uint64_t changes() const { return changes_; }
 
  private:
@@ -41,7 +39,6 @@ class ConflictIndex {
   fs::ReadingHost self_;
   RowIndex::Cursor cursor_{RowIndex::List::kContested};
   std::set<fs::RowId> contested_;
-  std::set<fs::DirectoryId> merging_;
   std::uint64_t changes_ = 0;
   std::set<RowKey> unreadable_;  // until they are saved anew
 };

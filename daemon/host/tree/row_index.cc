@@ -28,7 +28,6 @@ std::vector<Bytes> index_keys(const RowKey& key, const Row& row) {
   if (key.partition_key == fs::kTopsPartition) add(kVolumes);
   const auto directory = fs::directory_of(key.partition_key);
   if (!directory) return out;
-  if (key.sort_key.empty() && asks_for_merges(row)) add(kContested);
   if (key.sort_key.empty() &&
       std::ranges::any_of(fs::merge_attributes(row).local_rules.all(), &fs::LocalRule::is_pattern))
     add(kRuled);
@@ -45,12 +44,6 @@ std::vector<Bytes> index_keys(const RowKey& key, const Row& row) {
 }
 
 }  // namespace
-
-bool asks_for_merges(const Row& row) {
-  const auto may_ask = [](const Version& version) { return version.value.find(fs::kAutoMerge) != Bytes::npos; };
-  return std::ranges::any_of(row.versions, may_ask) &&
-         fs::find_xattr(fs::merge_attributes(row).xattrs, fs::kAutoMerge) != nullptr;
-}
 
 RowIndex::RowIndex(Store& store) : store_(store) {
   const auto meta = store.meta().value_or(std::nullopt);

@@ -22,9 +22,6 @@
 
 namespace kinfs::daemon {
 
-/// Whether `row`, the attributes of a directory, has fs::kAutoMerge.
-bool asks_for_merges(const Row& row);
-
 class RowIndex {
  public:
   using List = IndexList;
