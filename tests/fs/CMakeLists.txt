@@ -29,8 +29,8 @@ add_executable(complete_files_test fake_client.cc holes_test.cc links_test.cc xa
 target_link_libraries(complete_files_test PRIVATE kinfs_fs GTest::gtest GTest::gtest_main)
 gtest_discover_tests(complete_files_test PROPERTIES TIMEOUT 300)
 
-add_executable(watch_test fake_client.cc units_test.cc watch_test.cc)
-target_link_libraries(watch_test PRIVATE kinfs_watch GTest::gtest GTest::gtest_main)
+add_executable(watch_test fake_client.cc units_test.cc reflog_test.cc watch_test.cc)
+target_link_libraries(watch_test PRIVATE kinfs_watch kinfs_git GTest::gtest GTest::gtest_main)
 gtest_discover_tests(watch_test PROPERTIES TIMEOUT 120)
 
 add_executable(local_test fake_client.cc id_map_test.cc local_folders_test.cc)

@@ -12,6 +12,7 @@
 
 #include "daemon/cli/ignore/git_index.h"
 #include "daemon/cli/ignore/ignore_file.h"
+#include "fs/format/exclude_lines.h"
 #include "storage/base/printable.h"
 #include "storage/base/whole_file.h"
 
@@ -38,17 +39,6 @@ bool is_ignored_by_git(const std::filesystem::path& top, const std::filesystem::
   return false;
 }
 
-/// Returns a pattern for `name` at any depth, so that it still holds after a move of the folder.
-std::string exclude_pattern_for(const std::string& name) {
-  std::string out;
-  for (const char letter : name) {
-    if (std::strchr("\\*?[]!#", letter) != nullptr) out += '\\';
-    out += letter == '\n' || letter == '\r' ? '?' : letter;
-  }
-  if (out.ends_with(' ')) out.insert(out.size() - 1, "\\");
-  return out;
-}
-
 /// Returns 0 or an errno.
 int append_to_exclude(const std::filesystem::path& file, const std::string& lines) {
   ::mkdir(file.parent_path().c_str(), 0777);
@@ -65,7 +55,7 @@ Result<void> exclude_copy(const std::filesystem::path& top, const std::string& n
   // These two change this thread alone, and only for root.
   const auto gid = ::setfsgid(git.st_gid), uid = ::setfsuid(git.st_uid);
   const int error =
-      append_to_exclude(file, "\n# kinfs: a copy of an ignored file\n" + exclude_pattern_for(copy) + '\n');
+      append_to_exclude(file, "\n# kinfs: a copy of an ignored file\n" + fs::exclude_pattern_for(copy) + '\n');
   ::setfsuid(static_cast<uid_t>(uid));
   ::setfsgid(static_cast<gid_t>(gid));
   if (error == 0) return {};
@@ -73,7 +63,7 @@ Result<void> exclude_copy(const std::filesystem::path& top, const std::string& n
       Errc::kRefused,
       fmt::format("git ignores {}, but would add its copy, and {} cannot be written ({}); add the line \"{}\" "
                   "to .gitignore first",
-                  printable(name), printable(file), std::strerror(error), printable(exclude_pattern_for(copy))));
+                  printable(name), printable(file), std::strerror(error), printable(fs::exclude_pattern_for(copy))));
 }
 
 }  // namespace

@@ -28,15 +28,14 @@ constexpr std::size_t kUncutNameBytes = 128;  // no sibling's name loses any of 
 /// original then.
 bool has_got_exclude_lines(const CopyItem& item) {
   const auto added = item.to.status(item.new_name).value_or(FileStatus{}).st_size - item.st.st_size;
-  const auto lines = std::ssize(fs::exclude_lines());
-  if (!S_ISREG(item.st.st_mode) || (added != lines && added != lines + 1)) return false;
+  if (!S_ISREG(item.st.st_mode) || added == 0 || item.name != "exclude") return false;
   const auto text_of = [&item](const OpenPath& folder) {
     return folder.open(item.name, O_RDONLY).and_then([](const OpenPath& file) {
       return read_whole_file(fmt::format("/proc/self/fd/{}", file.fd()), 2 * fs::kMostExcludeBytes);
     });
   };
   const auto original = text_of(item.from), copy = text_of(item.to);
-  return original && copy && *copy == fs::with_exclude_lines(*original);
+  return original && copy && fs::ExcludeText(*copy).rest == fs::with_exclude_lines(fs::ExcludeText(*original).rest);
 }
 
 /// Whether the file is a database of SQLite, or its log, while that log has commits or a transaction.

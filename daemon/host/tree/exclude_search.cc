@@ -40,8 +40,9 @@ std::optional<std::vector<ExcludeFile>> ExcludeSearch::around(const fs::Director
   for (const auto& [id, name] : way.folders) tree_.push_back(id);
   std::vector<ExcludeFile> out;
   // An outer repository may track files in an inner one.
-  for (; !tree_.empty(); tree_.pop_back()) {
-    if (auto file = of_working_tree()) out.push_back(std::move(*file));
+  for (std::string below; !tree_.empty(); tree_.pop_back()) {
+    if (auto file = of_working_tree(below)) out.push_back(std::move(*file));
+    if (tree_.size() > 1) below.insert(0, way.folders[tree_.size() - 2].second + '/');
   }
   return out;
 }
@@ -110,7 +111,7 @@ std::optional<ExcludeSearch::Folders> ExcludeSearch::follow_pointer(const Folder
   return std::nullopt;
 }
 
-std::optional<ExcludeFile> ExcludeSearch::of_working_tree() {
+std::optional<ExcludeFile> ExcludeSearch::of_working_tree(const std::string& below) {
   const auto name = name_in(tree_, ".git");
   const auto* entry = plain_entry(name.row);
   if (entry == nullptr) return std::nullopt;
@@ -126,9 +127,16 @@ std::optional<ExcludeFile> ExcludeSearch::of_working_tree() {
   // A submodule or a further working tree has a file there.
   auto repository = git->row ? follow_pointer(tree_, *git, "gitdir: ") : git->folders;
   if (!repository) return std::nullopt;
+  const auto own = *repository;
   if (const auto common = follow(*repository, "commondir"); common && plain_entry(common->row) != nullptr)
     repository = follow_pointer(*repository, *common, "");
-  return repository ? in_repository(*repository) : std::nullopt;
+  auto out = repository ? in_repository(*repository) : std::nullopt;
+  if (!out || below.starts_with(".git/")) return out;
+  out->below = below;
+  const auto index = name_in(own, "index").row;
+  if (const auto* file = plain_entry(index); file != nullptr && fs::Permission(user_, *file).allows(R_OK))
+    out->with_index = own.back();
+  return out;
 }
 
 std::optional<ExcludeFile> ExcludeSearch::in_repository(const Folders& repository) {

@@ -24,6 +24,8 @@ struct ExcludeFile {
   bool lacks_info = false;
   fs::DirectoryAttributes folder = {};  // of `at`, if the file is missing
   bool was_removed = false;             // and git has not written HEAD since; the repository may be being removed
+  std::string below = {};               // the path of the folder in the working tree; empty, or ends in a slash
+  std::optional<fs::DirectoryId> with_index = {};  // the folder with the tree's index, if the owner may read that
 };
 
 class ExcludeSearch {
@@ -47,7 +49,7 @@ class ExcludeSearch {
     fs::RowPtr row = {};  // null if the path ends in a slash, and so names the last of `folders`
   };
 
-  std::optional<ExcludeFile> of_working_tree();
+  std::optional<ExcludeFile> of_working_tree(const std::string& below);
   std::optional<ExcludeFile> in_repository(const Folders& repository);
   End name_in(Folders folders, const std::string& name);
   /// Returns nullopt if a folder on the way is missing or closed, or if a link cannot be followed.

@@ -16,7 +16,7 @@ namespace {
 std::optional<std::size_t> only_edit_among(const std::vector<std::string>& texts) {
   for (std::size_t i = 0; i < texts.size(); ++i) {
     const auto adds_nothing = [&, own = fs::without_exclude_lines(texts[i])](const std::string& other) {
-      return &other == &texts[i] || other == fs::exclude_lines() || other == own + fs::exclude_lines();
+      return other == texts[i] || other == fs::exclude_lines() || other == own + fs::exclude_lines();
     };
     if (std::ranges::all_of(texts, adds_nothing)) return i;
   }
@@ -25,14 +25,16 @@ std::optional<std::size_t> only_edit_among(const std::vector<std::string>& texts
 
 }  // namespace
 
-Task<Result<Unit>> ExcludeWriter::add_lines(ExcludeFile file) {
+Task<Result<Unit>> ExcludeWriter::add_lines(ExcludeFile file, Showing showing) {
   if (file.lacks_info) {
     auto made = co_await make_info(&file);
     if (!made) co_return made;
   }
   const auto& view = file.row->view;
   if (view.plain() == nullptr) co_return co_await make_file(file);
-  std::vector<std::string> texts;  // of the first names
+  std::vector<std::string> texts;  // of the first names, without their exceptions
+  std::string plain;
+  std::set<std::string> exceptions;
   for (const auto& shown : view.names) {
     const auto& entry = shown.entry;
     if (entry.type != fs::FileType::kRegular || entry.unreadable || entry.body || entry.size > fs::kMostExcludeBytes ||
@@ -41,12 +43,22 @@ Task<Result<Unit>> ExcludeWriter::add_lines(ExcludeFile file) {
     fs::FileContent content(client_, blocks_, kVolumeHome, entry);
     auto text = co_await content.read(0, entry.size);
     if (!text) co_return pass(std::move(text));
-    texts.push_back(std::move(*text));
+    if (texts.empty()) plain = *text;
+    fs::ExcludeText parts(std::move(*text));
+    texts.push_back(std::move(parts.rest));
+    exceptions.merge(parts.shown);
   }
   if (texts.empty()) co_return Unit{};
   const auto only = texts.size() > 1 && texts.size() == view.names.size() ? only_edit_among(texts) : std::nullopt;
-  auto text = fs::with_exclude_lines(texts[only.value_or(0)]);
-  if (!only && text == texts.front()) co_return Unit{};
+  fs::ExcludeText wanted(fs::with_exclude_lines(texts[only.value_or(0)]));
+  wanted.shown = std::move(exceptions);
+  if (wanted.rest == texts[only.value_or(0)]) {
+    auto chosen = co_await showing(&wanted.shown);
+    if (!chosen) co_return chosen;
+  }
+  auto text = wanted.whole();
+  if (!only && (text == plain || text.size() > fs::kMostExcludeBytes + fs::exclude_lines().size() + 1))
+    co_return Unit{};
   auto kept = view.names[only.value_or(0)];
   auto dots = fs::superseded_by_write(view, &kept);
   kept.entry = fs::entry_on_top(kept.entry, &view, &kept);
@@ -64,7 +76,8 @@ Task<Result<Unit>> ExcludeWriter::add_lines(ExcludeFile file) {
 Task<Result<Unit>> ExcludeWriter::rewrite(ExcludeFile file, fs::Shown kept, std::vector<Dot> dots, std::string text) {
   auto& entry = kept.entry;
   fs::FileContent content(client_, blocks_, kVolumeHome, entry);
-  auto done = co_await content.write(0, std::move(text));
+  auto done = co_await content.truncate(0);
+  if (done) done = co_await content.write(0, std::move(text));
   if (done) done = co_await content.seal(entry, fs::SyncedBlocks::kAll);
   if (!done) co_return done;
   entry.mtime_ns = env_.wall_ns();

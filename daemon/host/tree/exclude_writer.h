@@ -8,6 +8,8 @@
 // Threading: the thread of the node.
 #pragma once
 
+#include <functional>
+#include <set>
 #include <string>
 
 #include "daemon/host/tree/exclude_search.h"
@@ -21,9 +23,12 @@ class ExcludeWriter {
  public:
   ExcludeWriter(Client& client, fs::Env& env) : client_(client), env_(env) {}
 
-  /// Makes the file and its folder if they are missing. Does nothing if the file has the lines, or is too large. Fails
-  /// as reads and puts do, and with kBusy if the row is no longer as in `file`.
-  Task<Result<Unit>> add_lines(ExcludeFile file);
+  /// Changes the patterns of the siblings that git is to show.
+  using Showing = std::function<Task<Result<Unit>>(std::set<std::string>* shown)>;
+  /// Makes the file and its folder if they are missing. Asks `showing` only if the file has the general pattern
+  /// already, which must not wait for it. Does nothing if the file is too large. Fails as `showing`, reads and puts do,
+  /// and with kBusy if the row is no longer as in `file`.
+  Task<Result<Unit>> add_lines(ExcludeFile file, Showing showing);
   void tick() { rows_.tick(); }
 
  private:
