@@ -15,6 +15,8 @@ target_sources(kinfs_cli PRIVATE local/ignored_files.cc local/local.cc local/loc
 target_sources(kinfs_cli PRIVATE pins/not_here.cc pins/pin.cc)
 target_sources(kinfs_cli PRIVATE conflicts/choice.cc conflicts/conflicts.cc conflicts/diff.cc conflicts/merge.cc
                conflicts/file_merge.cc conflicts/merge_editor.cc conflicts/resolve.cc conflicts/siblings.cc)
+target_sources(kinfs_cli PRIVATE conflicts/git.cc conflicts/index_merge.cc conflicts/ref_merge.cc
+               conflicts/repository.cc conflicts/repository_merge.cc conflicts/working_files.cc)
 target_sources(kinfs_cli PRIVATE history/history.cc history/restore.cc history/restore_copy.cc
                history/restore_progress.cc history/snapshot.cc)
 target_sources(kinfs_cli PRIVATE import/import.cc import/import_command.cc import/import_offer.cc

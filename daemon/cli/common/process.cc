@@ -55,11 +55,12 @@ Result<pid_t> spawn(const std::vector<std::string>& argv, const ProgramTerms& te
   if (child > 0) return child;
   detail::reset_signals();
   if (terms.has_own_session) ::setsid();
-  if (!terms.shares_input) ::dup2(::open("/dev/null", O_RDONLY), STDIN_FILENO);
+  if (!terms.shares_input) ::dup2(terms.input >= 0 ? terms.input : ::open("/dev/null", O_RDONLY), STDIN_FILENO);
   if (output) {
     ::dup2(output.get(), STDOUT_FILENO);
     ::dup2(output.get(), STDERR_FILENO);
   }
+  if (terms.errors >= 0) ::dup2(terms.errors, STDERR_FILENO);
   if (folder == nullptr || ::chdir(folder) == 0)
     ::execve(args[0], args.data(), variables.empty() ? environ : variables.data());
   ::_exit(127);

@@ -50,6 +50,8 @@ struct ProgramTerms {
   bool has_own_session = false;  // so it cannot ask at a terminal
   bool may_clean_up = false;     // an interrupt is passed on to it, instead of killing it
   bool shares_input = false;     // it reads the standard input of this process, instead of /dev/null
+  int input = -1;                // a file that it reads instead
+  int errors = -1;               // a file that gets its standard error, apart from `output`
 };
 /// Runs the program at the path `argv[0]`, and waits for it. Returns its exit code, 128 + the signal that has ended it,
 /// or 127 if it cannot be run.

@@ -8,6 +8,7 @@
 #include "daemon/cli/common/conflict_stamp.h"
 #include "daemon/cli/common/mounts.h"
 #include "daemon/cli/common/volume_lookup.h"
+#include "daemon/cli/conflicts/repository.h"
 #include "daemon/cli/conflicts/siblings.h"
 
 namespace kinfs::daemon {
@@ -26,11 +27,13 @@ void print_conflict_json(const settle::Conflict& conflict, const std::string& vo
                           {"size", s.size()}});
     }
   }
+  const auto summary = repository_words(conflict);
   print_json({{"path", (top_bytes == 0 ? "" : kinfs::fs::path_prefix_of(volume)) + conflict.path().substr(top_bytes)},
               {"full_path", conflict.path()},
               {"volume", volume},
               {"plain", conflict.path().substr(name_at)},
               {"kind", kind_name(conflict)},
+              {"summary", summary.empty() ? Json() : Json(summary)},
               {"stamp", conflict_stamp(conflict)},
               {"siblings", std::move(siblings)}});
 }
@@ -39,6 +42,8 @@ void print_conflict(const settle::Conflict& conflict) {
   fmt::print("{}:", pasteable(conflict.path()));
   if (conflict.kind() == settle::Conflict::FILE) {
     for (const auto& sibling : conflict.files(0).siblings()) fmt::print(" {}", sibling_words(sibling));
+  } else if (const auto words = repository_words(conflict); !words.empty()) {
+    fmt::print(" {}", words);
   } else {
     fmt::print(" {} with versions of {} in {} of its files", kind_name(conflict), hosts_words(conflict),
                conflict.files_size());

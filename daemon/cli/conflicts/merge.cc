@@ -4,23 +4,73 @@
 #include <sys/xattr.h>
 
 #include <algorithm>
+#include <filesystem>
+#include <map>
+#include <set>
 
 #include "daemon/cli/common/conflict_stamp.h"
 #include "daemon/cli/common/mounts.h"
+#include "daemon/cli/common/process.h"
 #include "daemon/cli/conflicts/file_merge.h"
+#include "daemon/cli/conflicts/repository_merge.h"
 #include "daemon/cli/conflicts/siblings.h"
+#include "daemon/cli/ignore/ignored_copy.h"
 #include "daemon/cli/tree/open_path.h"
 #include "fs/settle/finder.h"
 
 namespace kinfs::daemon {
 namespace {
 
-int merge_at(const std::string& path, const MergeOptions& options) {
-  const auto found = with_stamp(conflicts_at(path), options.stamp);
-  if (!found) return give_up(found.error());
-  if (found->conflicts().empty()) complain(pasteable(path) + " has no conflict");
+/// Merges the git repositories of the conflicts, and those whose working trees have one and lie in `folder`. Returns
+/// the exit code, and adds the tops of the working trees whose merge has to wait to `waiting`.
+int merge_repositories(const settle::Findings& found, const std::string& folder, const MergeOptions& options,
+                       std::vector<std::string>& waiting) {
+  std::map<std::string, bool> paths;  // with whether the repository itself has a conflict
+  for (const auto& conflict : found.conflicts()) {
+    const auto top =
+        conflict.kind() == settle::Conflict::FILE ? working_tree_of(conflict.files(0).folder()) : std::nullopt;
+    if (top && options.tool.empty() && (top->string() + '/').starts_with(folder + '/')) paths.try_emplace(*top, false);
+    if (is_git_conflict(conflict)) paths[conflict.path()] = true;
+  }
   int code = kExitDone;
-  for (const auto& conflict : found->conflicts()) code = std::max(code, merge_file_and_report(conflict, options));
+  std::set<std::string> merged;
+  for (const auto& [path, has_conflict] : paths) {
+    const auto repository = read_repository(path);
+    // Without git, the files of a working tree are merged like any others.
+    if (repository ? !merged.insert(repository->folder).second : !has_conflict) continue;
+    const auto is_done = repository.and_then([&](const Repository& one) { return merge_repository(one, options); });
+    if (!is_done.value_or(false)) code = std::max<int>(code, kExitAttention);
+    if (is_done) continue;
+    complain(fmt::format("{} is not merged: {}", pasteable(path), is_done.error().text));
+    if (is_done.error().code != Errc::kCancelled) code = std::max<int>(code, exit_code_of(is_done.error().code));
+    waiting.push_back(path.ends_with("/.git") ? path.substr(0, path.rfind('/')) : path);
+  }
+  return code;
+}
+
+int merge_at(const std::string& typed, const MergeOptions& options) {
+  auto found = with_stamp(conflicts_at(typed), options.stamp);
+  if (!found) return give_up(found.error());
+  // A repository stands for its working tree.
+  auto path = absolute_path(typed);
+  if (found->conflicts_size() == 1 && is_git_conflict(found->conflicts(0)) &&
+      path.starts_with(found->conflicts(0).path()))
+    path = found->conflicts(0).path();
+  const bool is_repository = path.ends_with("/.git");
+  if (is_repository) found = conflicts_at(path.erase(path.rfind('/')));
+  if (!found) return give_up(found.error());
+  if (found->conflicts().empty()) complain(pasteable(typed) + " has no conflict");
+  std::vector<std::string> waiting;
+  int code = merge_repositories(*found, path, options, waiting);
+  std::error_code ignored;
+  if (is_directory(std::filesystem::symlink_status(path, ignored)) && (is_repository || options.stamp.empty()))
+    found = conflicts_at(path);
+  if (!found) return give_up(found.error());
+  for (const auto& conflict : found->conflicts()) {
+    const auto has_it = [&](const std::string& top) { return conflict.path().starts_with(top + '/'); };
+    if (!is_git_conflict(conflict) && std::ranges::none_of(waiting, has_it))
+      code = std::max(code, merge_file_and_report(conflict, options));
+  }
   return code;
 }
 

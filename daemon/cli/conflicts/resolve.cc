@@ -10,6 +10,7 @@
 #include "daemon/cli/common/conflict_stamp.h"
 #include "daemon/cli/common/process.h"
 #include "daemon/cli/conflicts/choice.h"
+#include "daemon/cli/conflicts/repository_merge.h"
 #include "daemon/cli/conflicts/siblings.h"
 #include "daemon/cli/ignore/ignored_copy.h"
 #include "daemon/cli/tree/open_path.h"
@@ -89,17 +90,20 @@ Result<void> resolve_conflict(const settle::Conflict& conflict, const Preference
                               DiscardedVersions& discarded) {
   auto steps = choose(conflict, preference);
   if (!steps) return pass(std::move(steps));
+  const auto takes_sibling = std::ranges::find_if(
+      *steps, [](const Choice& step) { return step.kept != nullptr && step.kept->name() != step.file->plain(); });
+  const auto new_host = takes_sibling != steps->end() ? takes_sibling->kept->host() : "";
+  const bool is_git = is_git_conflict(conflict);
+  if (is_git) std::erase_if(*steps, [&](const Choice& step) { return is_resolved_by_git(conflict, *step.file); });
   // No file of a unit changes unless all can.
   auto done = take_steps(*steps, /*only_checks=*/true);
   for (const auto& step : *steps) done = done.and_then([&] { return check_kept(step); });
   for (const auto& step : *steps) done = done.and_then([&] { return discarded.add(*step.file, step.kept); });
+  if (done && is_git) done = resolve_repository(conflict, new_host, dry_run);
   if (done && !dry_run) done = take_steps(*steps, /*only_checks=*/false);
   if (!done) return done;
   for (const auto& step : *steps) print_choice(step, dry_run);
-  const auto takes_sibling = [](const Choice& step) {
-    return step.kept != nullptr && step.kept->name() != step.file->plain();
-  };
-  if (!dry_run && conflict.kind() == settle::Conflict::REPOSITORY && std::ranges::any_of(*steps, takes_sibling)) {
+  if (!dry_run && conflict.kind() == settle::Conflict::REPOSITORY && !new_host.empty()) {
     complain("note: the working files are as they were; look at the repository's status before the next commit");
   }
   return {};

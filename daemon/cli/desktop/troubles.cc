@@ -9,6 +9,7 @@
 #include "daemon/cli/common/instances.h"
 #include "daemon/cli/common/meter.h"
 #include "daemon/cli/common/mounts.h"
+#include "daemon/cli/conflicts/repository.h"
 #include "daemon/cli/conflicts/siblings.h"
 #include "fs/merge/lock_files.h"
 
@@ -26,7 +27,9 @@ std::vector<Trouble> troubles_of(const settle::Findings& found, const std::strin
   for (const auto& conflict : found.conflicts()) {
     const auto words = fmt::format("{} ({})", printable(conflict.path()), hosts_words(conflict));
     if (conflict.kind() != settle::Conflict::FILE) {
-      out.push_back({Trouble::Kind::kConflict, conflict.path(), words, mount});
+      const auto of_git = repository_words(conflict);
+      out.push_back({Trouble::Kind::kConflict, conflict.path(),
+                     of_git.empty() ? words : printable(conflict.path()) + ": " + of_git, mount});
       continue;
     }
     for (const auto& file : conflict.files()) {
