@@ -69,7 +69,8 @@ class Merging(RepositoryTest):
         self.assertEqual(self.subjects("overlap"), ["Merge branch 'main' of host1", "a1", "a2", "b1", "start"])
 
         self.says(ATTENTION, "merge", "edits")
-        self.assertEqual(self.git("edits", "status -s; git show :2:a :3:a | grep -e away -e home"), ["UU a", "2away", "2home"])
+        self.assertEqual(self.git("edits", "status -s; git show :2:a :3:a | grep -e away -e home"),
+                         ["UU a", "2away", "2home"])
         self.assertEqual(self.listed(), {})
 
     def test_resolve_keeps_all_work(self):
@@ -89,7 +90,8 @@ class Layouts(RepositoryTest):
             return f"git clone -q bare.git .tmp{name}; cd .tmp{name}; {commit(name)}; git push -q; cd ..; rm -rf .tmp*"
         self.tell({
             "pushed": ("git clone -q --bare --no-local . bare.git", push("a"), push("b")),
-            "linked": ("git worktree add -q ../further; echo gitdir: ../linked/.git/worktrees/further > ../further/.git",
+            "linked": ("git worktree add -q ../further; "
+                       "echo gitdir: ../linked/.git/worktrees/further > ../further/.git",
                        f"cd ../further; {commit('a')}", f"cd ../further; {commit('b')}"),
             "outer": ("git -c protocol.file.allow=always submodule -q add ../pushed part; git commit -qm part",
                       f"cd part; {commit('a')}", f"cd part; {commit('b')}")})

@@ -62,7 +62,8 @@ class Tree:
         self.commit("--amend")
 
     def rebase(self):
-        self.tries("rebase", "--autostash" if self.random.random() < 0.3 else "-q", self.random.choice(("main", "side")))
+        option = "--autostash" if self.random.random() < 0.3 else "-q"
+        self.tries("rebase", option, self.random.choice(("main", "side")))
 
     def stash(self):
         self.edit()
@@ -72,7 +73,8 @@ class Tree:
         self.tries("switch", *self.random.choice((["main"], ["side"], ["side"], ["-c", "topic/a"], ["--detach"])))
 
     def tag(self):
-        self.tries("tag", *self.random.choice(([], ["-m", f"tag {self.story.edits}"])), self.random.choice(("v1.0", "v2")))
+        options = self.random.choice(([], ["-m", f"tag {self.story.edits}"]))
+        self.tries("tag", *options, self.random.choice(("v1.0", "v2")))
 
     def pull(self):
         self.tries("pull", self.random.choice(("--no-rebase", "--rebase")), "origin", "main")
