@@ -42,7 +42,7 @@ TEST(Additions, KeepTheLinesThatRecordsShare) {
                                    {"\n[[item]]\na\n", "\n[[item]]\nb\n"},
                                    {"- task:\n  a\n", "- task:\n  b\n"},
                                    {"a\nok\n0\n", "b\nok\n0\n"}}) {
-    EXPECT_EQ(joined("0\n", {"0\n" + one, "0\n" + other}), "0\n" + one + other);
+    EXPECT_EQ(joined("0\n", {"0\n" + one, "0\n" + other}), ("0\n" + one).append(other));
   }
 }
 
