@@ -9,6 +9,7 @@
 #include "daemon/cli/common/ancestor.h"
 #include "daemon/cli/common/conflict_stamp.h"
 #include "daemon/cli/conflicts/file_merge.h"
+#include "daemon/cli/conflicts/repository.h"
 #include "daemon/cli/conflicts/siblings.h"
 #include "fs/settle/finder.h"
 
@@ -28,6 +29,8 @@ Json conflict_summary(const ShownTree& tree, const settle::Conflict& conflict) {
           {"kind", kind_name(conflict)},
           {"hosts", hosts_words(conflict)},
           {"writers", writers},
+          {"summary", repository_words(conflict)},
+          {"is_git", is_git_conflict(conflict)},
           {"time", page_time(time_ns)},
           {"stamp", conflict_stamp(conflict)}};
 }
@@ -150,6 +153,12 @@ void add_comparison(const settle::Conflict& conflict, Json& out) {
   }
 }
 
+bool has_git_conflict(const std::string& path, const std::string& stamp) {
+  const auto all = with_stamp(conflicts_at(path), stamp).value_or(settle::Findings()).conflicts();
+  return std::any_of(all.begin(), all.end(),
+                     [&](const auto& one) { return one.path() == path && is_git_conflict(one); });
+}
+
 }  // namespace
 
 Result<Json> list_conflicts(const ShownTree& tree, const WebRequest& /*request*/) {
@@ -198,7 +207,12 @@ Result<Json> settle_conflict(const ShownTree& tree, const WebRequest& request) {
                 "a decision needs the stamp of the conflict, and one of keep, host, newest, both and merge");
   const auto& way = ways.front();
   const auto guard = "--if-unchanged=" + request["stamp"];
-  if (way == "merge") return run_own_command({"merge", "--no-edit", guard, *path});
+  if (way == "merge") {
+    const bool is_repository = has_git_conflict(*path, request["stamp"]);
+    auto done = run_own_command({"merge", "--no-edit", guard, *path});
+    // The command also asks for attention when it has left overlaps to git.
+    return done || !is_repository || has_git_conflict(*path, "") ? done : Json{{"message", done.error().text}};
+  }
   const auto choice = "--" + way + (way == "keep" || way == "host" ? "=" + request[way] : "");
   return run_own_command({"resolve", "--recursive", choice, guard, *path});
 }

@@ -237,7 +237,7 @@ class Near(Merging, ConflictTest):
         self.heal()
         self.assertEqual({name: one["kind"] for name, one in self.listed().items()},
                          {".git": "repository", "db": "database"})
-        self.says(ATTENTION, "merge", ".git/COMMIT_EDITMSG", editor="echo merged >")
+        self.says(ATTENTION, "merge", "db", editor="echo merged >")
         self.says(ATTENTION, "resolve", "--host", "host1", ".git/mistyped")
         self.says(DONE, "resolve", "--host", "host1", ".git/refs/heads/main", "db")
         self.assertEqual(self.listed(), {})

@@ -104,6 +104,19 @@ class Conflicts(OnADesktop):
         with urllib.request.build_opener(urllib.request.ProxyHandler({})).open(link + "api/conflicts") as answer:
             self.assertIn(b"second", answer.read())
 
+    def test_a_repository_is_told_in_the_words_of_git(self):
+        def commit(host):
+            for line in ("init -qb main", f"-c user.name=a -c user.email=a commit -q --allow-empty -m {host}"):
+                must("setpriv", f"--reuid={USER}", "git", *line.split(), cwd=self.path(host, "app"), env=self.env)
+        os.mkdir(self.path(1, "app"))
+        os.chown(self.path(1, "app"), USER, USER)
+        commit(1)
+        self.cut(2)
+        for host in (1, 2, 2):
+            commit(host)
+        self.heal()
+        self.notice("app/.git: main has 2 commits of host2 and 1 of host1")
+
     def test_without_a_desktop_it_says_so(self):
         self.assertIn(b"D-Bus of a desktop session", run(self.for_users, "notify", env={"HOME": self.home}).stderr)
         for entry in glob.glob(HERE + "/../../packaging/desktop/*.desktop"):

@@ -3,7 +3,9 @@ import os
 
 import lab as e2e
 from conflicts import text
+from git_merges import RepositoryTest, commit
 from lab import read, wait_until, write
+from web_lab import USER
 from web_page import MARKUP, BrowserTest
 
 
@@ -156,6 +158,23 @@ class Merge(BrowserTest):
         page.click("button", "Save the result")
         self.finishes("Merged")
         self.hold({"plan": text(f"{third[-1]}\n{second[-1]}\n{first[-1]}!"), "list": text() + b"1\n2\n3\n"})
+
+
+class Repository(BrowserTest, RepositoryTest):
+    def test_a_repository_is_merged_or_resolved(self):
+        page = self.browser
+        self.tell({"merged": ("", commit("a"), commit("b")), "chosen": ("", commit("a"), commit("b")),
+                   "overlap": ("", commit("a"), commit("a", 2))}, USER)
+        for name, label, said in (("merged", "Merge the repository", "has a new commit"),
+                                  ("overlap", "Merge the repository", "Changes overlap in a"),
+                                  ("chosen", "Keep these versions", "is kept as main-host3")):
+            page.open(f"{self.link}#conflicts")
+            page.click("li a", name)
+            page.shows(".title", "main has 1 commit of host3 and 1 of host1")
+            self.look("repository")
+            page.click("button", label)
+            self.finishes(said)
+            self.assertEqual(self.sh(f"git -C {name} rev-list --count --branches --no-merges", user=USER), "3\n")
 
 
 if __name__ == "__main__":

@@ -82,7 +82,7 @@ export class ConflictList {
   drawRow(one) {
     return h('li', {'data-key': one.path}, this.checkbox([one], `Select ${pathText(one.path)}`),
       h('a.grow', {href: `#conflicts/${one.path}`}, h('strong', pathLabel(one.path)),
-        h('p.muted', `Versions of ${one.hosts}`)),
+        h('p.muted', one.summary || `Versions of ${one.hosts}`)),
       one.kind !== 'file' && h('span.pill.calm', one.kind), h('span.muted', ago(one.time)));
   }
 

@@ -21,7 +21,8 @@ export const conflictCue = ({conflicts}) => conflicts ? conflicts.stamp : new Da
 const picture = (src, alt) => h('img', {loading: 'lazy', src, alt});
 
 /** Says how many versions there are, since some may lie outside of the screen. */
-function advice({kind, files, hosts, merged, overlaps}) {
+function advice({kind, files, hosts, merged, overlaps, summary, is_git: isGit}) {
+  if (isGit) return `${summary || `The work of ${hosts} differs`}. No choice drops a commit, a tag or a stash.`;
   const start = overlaps ? 'Merge the changes, or keep' : merged === undefined ? 'Keep' : 'Keep all changes, or';
   const choice = kind === 'file' ? `one of ${count(files[0].versions.length, 'version')}` : 'the versions of one host';
   return `${start} ${choice} (${hosts}). ` +
@@ -98,8 +99,8 @@ export class ConflictView {
   }
 
   button(label, choice, success) {
-    const {path, stamp, merged, overlaps} = this.conflict;
-    const isAdvised = merged === undefined ? !choice.both && !overlaps : choice.merge;
+    const {path, stamp, merged, overlaps, is_git: isGit} = this.conflict;
+    const isAdvised = merged === undefined && !isGit ? !choice.both && !overlaps : choice.merge;
     const onclick = async event => {
       if (event.detail > 1) return;  // the rest of a double click that has opened this view
       if (await act('settle', {path, stamp, ...choice}, success)) this.leaveSettled();
@@ -179,14 +180,17 @@ export class ConflictView {
 
   drawUnit() {
     const versions = this.conflict.files.flatMap(file => file.versions.map(one => ({...one, plain: file.path})));
-    return this.drawColumns([...new Set(versions.map(one => one.host))].sort().map(host => ({
+    const merging = this.conflict.is_git && h('div.actions',
+      this.button('Merge the repository', {merge: 'yes'}, 'Merged the repository'),
+      h('span.muted', 'Commits are merged, and edits stay uncommitted. If changes overlap, you finish with git.'));
+    return [merging, this.drawColumns([...new Set(versions.map(one => one.host))].sort().map(host => ({
       title: host,
       about: `The files of a ${this.conflict.kind} are kept together.`,
       actions: this.button('Keep these versions', {host: encodeURIComponent(host)}, `Kept the versions of ${host}`),
       body: h('ul.rows', versions.filter(one => one.host === host).map(one => h('li',
         h('a.grow', {href: address('file', {path: one.path}), download: nameText(one.path)}, pathLabel(one.plain)),
         h('span.muted', `${date(one.time)} · ${size(one.size)}`)))),
-    })));
+    })))];
   }
 
   draw() {
