@@ -50,7 +50,8 @@ GitIndex::Entry IndexReader::read_entry(std::uint64_t version, std::size_t hash_
   staged += take(hash_bytes);
   const auto flags = number(2);
   staged += static_cast<char>(flags >> 12 & 3);
-  if ((flags & kHasMoreFlags) != 0) take(2);
+  constexpr std::size_t kAssumeUnchanged = 0x8000, kSkipWorktree = 0x4000;
+  const auto more_flags = (flags & kHasMoreFlags) != 0 ? number(2) : 0;
   std::string path;
   if (version == 4) {  // begins like the previous path, less so many bytes
     auto byte = number(1), dropped = byte & 0x7f;
@@ -64,7 +65,7 @@ GitIndex::Entry IndexReader::read_entry(std::uint64_t version, std::size_t hash_
   path += take(rest_.find('\0'));
   take(version == 4 ? 1 : 8 - (before - rest_.size()) % 8);
   is_good_ &= std::min(path.size(), kLongName) == (flags & kLongName) && path.size() <= 4 * std::size_t{PATH_MAX};
-  return {std::move(path), std::move(staged)};
+  return {std::move(path), std::move(staged), (flags & kAssumeUnchanged) == 0 && (more_flags & kSkipWorktree) == 0};
 }
 
 std::optional<GitIndex> IndexReader::read_index(std::size_t hash_bytes) {
@@ -127,13 +128,13 @@ std::optional<GitIndex> parse_git_index(ByteView bytes) {
   return std::nullopt;
 }
 
-std::optional<std::set<std::string>> tracked_paths(GitIndex own, GitIndex shared) {
+std::optional<std::set<std::string>> tracked_paths(GitIndex own, GitIndex shared, bool only_watched) {
   if (!IndexReader(own.removed).clear_marked(shared.entries)) return std::nullopt;
   std::set<std::string> out;
   for (auto* entries : {&own.entries, &shared.entries}) {
-    for (auto& [path, staged] : *entries) {
+    for (auto& [path, staged, is_watched] : *entries) {
       if (path.ends_with('/')) path.pop_back();
-      if (!path.empty()) out.insert(std::move(path));
+      if (!path.empty() && (is_watched || !only_watched)) out.insert(std::move(path));
     }
   }
   return out;

@@ -130,6 +130,50 @@ class Layouts(RepositoryTest):
         self.assertEqual(read(self.path(HOME, "r/a")).count(b"\r\n"), 40)
         self.assertFalse(os.path.exists(self.path(HOME, "r/x")))
 
+    def test_work_after_the_meeting(self):
+        self.sh(f"mkdir committed restored; cd committed; {START}; cd ../restored; {START}")
+        with self.apart():
+            self.sh("sed -i 9s/$/a9/ committed/a", AWAY)
+            self.sh(f"cd committed; {commit('a')}; cd ../restored; {commit('a')}")
+            self.sh(f"cd committed; {commit('b')}; cd ../restored; {commit('b')}", AWAY)
+        wait_until(lambda: self.git("committed", "status -s a") == [" M a"], 10, "the other host has the plain name")
+        self.sh(f"cd committed; {commit('a', 20)}; cd ../restored; git restore .; sed -i 9s/$/new/ a", AWAY)
+        self.says(DONE, "merge", ".", host=AWAY)
+        self.assertEqual(self.sh("grep -h '[a-z]' committed/a restored/a", AWAY).split(),
+                         ["1a1", "9a9", "20a20", "1a1", "9new"])
+
+    def test_renamed_untracked_reverted_and_stashed_files(self):
+        self.tell({"renamed": ("", f"git mv a d; {commit('d')}", commit("a", 30)),
+                   "untracked": ("", "git rm -q --cached a; echo a > .gitignore; git add .; git commit -qm out",
+                                 commit("b")),
+                   "reverted": ("", commit("a"), f"{commit('b')}; git restore -s HEAD~ b"),
+                   "stashed": ("sed -i 9s/$/old/ a", "git commit -qam old; echo new >> a", "git stash -q")})
+        self.wait_for(["renamed/.git", "renamed/d", "untracked/.git", "reverted/.git", "stashed/a"])
+        self.says(DONE, "merge", ".")
+        self.assertEqual(self.git("stashed", "diff -U0 | grep '^[-+][0-9a-z]'"), ["+new"])
+        self.assertEqual(self.git("renamed", "status -s; grep '[a-z]' d"), ["1d1", "30a30"])
+        self.assertEqual(self.git("untracked", "status -s; ls"), ["a", "b", "c"])
+        self.assertEqual(self.git("reverted", "status -s"), [" M b"])
+
+    def test_marked_files_stay_out_of_git(self):
+        self.tell({"r": ("git update-index --skip-worktree a c; git update-index --assume-unchanged b",
+                         "echo 1 | tee a > b; seq 2 > c; git update-index --no-skip-worktree c; git commit -qam home",
+                         "echo 2 | tee a > b; echo 2 > d; git add d; git commit -qm away")})
+        self.wait_for_lines("r/.git/info/exclude")
+        self.says(ATTENTION, "merge", "r")
+        self.assertEqual(self.git("r", "add -An; git ls-files -v"), ["S a", "h b", "S c", "H d"])
+
+    def test_an_abort_loses_no_edit(self):
+        def pull(line):
+            return f"sed -i {line}s/$/edit{line}/ c; ! git rebase --autostash side 2>&1"
+        self.tell({"merge": ("", f"{commit('a')}; sed -i 20s/$/edit20/ a", commit("a", 2)),
+                   "rebase": (f"git switch -qc side; {commit('a')}; git switch -q main; {commit('a', 2)}",
+                              pull(10), pull(30))})
+        self.says(ATTENTION, "merge", ".")
+        for name, edits in (("merge", ["+20edit20"]), ("rebase", ["+10edit10", "+30edit30"])):
+            stashed = self.git(name, f"{name} --abort >&2; git stash list -p | grep '^+[0-9]*edit'")
+            self.assertEqual(sorted(stashed), edits)
+
     def test_config_is_merged_only_on_request(self):
         self.tell({"sections": ("", "git remote add one /one", "git remote add two /two"),
                    "values": ("", "git config user.name one", "git config user.name two"),

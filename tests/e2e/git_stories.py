@@ -15,7 +15,7 @@ from lab import SIBLING, LabTest, must, program, read, run, wait_until, write
 FIRST, STORIES = e2e.number_of("--seed", 1), e2e.number_of("--stories", 12)
 AT_ONCE = 20  # stories that share a cut
 FILES = ("a.txt", "b", "src/c.c", "src/d e.c")
-STEPS = ("edit",) * 4 + ("commit",) * 3 + ("add", "amend", "rebase", "stash", "switch", "tag", "pull", "gc")
+STEPS = ("edit",) * 4 + ("commit",) * 3 + ("add", "amend", "rebase", "stash", "switch", "tag", "pull", "gc", "move")
 STOPPED = {"rebase-merge": "rebase", "MERGE_HEAD": "merge"}
 ENVIRONMENT = {**os.environ, "HOME": "/nonexistent", "GIT_CONFIG_NOSYSTEM": "1", "GIT_EDITOR": "true",
                "GIT_AUTHOR_NAME": "a", "GIT_COMMITTER_NAME": "a", "EMAIL": "a@example.org", "EDITOR": "", "VISUAL": ""}
@@ -44,8 +44,9 @@ class Tree:
     def edit(self):
         self.story.edits += 1
         name = self.random.choice((*FILES, *FILES, f"new{self.story.edits}"))
+        name += ".moved" if os.path.exists(f"{self.path}/{name}.moved") else ""
         path = f"{self.path}/{name}"
-        lines = read(path).splitlines(True) if name in FILES else []
+        lines = read(path).splitlines(True) if os.path.exists(path) else []
         lines.insert(self.random.randrange(0, len(lines) + 1, 4), f"edit {self.story.edits};\n".encode())
         write(path, b"".join(lines))
         self.story.told.append(f"edit {self.story.edits} in {name}")
@@ -57,6 +58,10 @@ class Tree:
     def commit(self, *options):
         self.add()
         self.tries("commit", "-m", f"commit {self.story.edits}", *options)
+
+    def move(self):
+        self.tries("mv", FILES[1], FILES[1] + ".moved")
+        self.commit()
 
     def amend(self):
         self.commit("--amend")
@@ -92,10 +97,13 @@ class Tree:
                     return
                 self.tries(command, "--abort")
 
-    def edits_in_files(self):
+    def edits_by_file(self):
         names = (os.path.join(folder, name) for folder, _, names in os.walk(self.path) if "/.git" not in folder
                  for name in names if not SIBLING.match(name))
-        return edits_in("".join(read(name).decode() for name in names))
+        return {os.path.relpath(name, self.path): edits_in(read(name).decode()) for name in names}
+
+    def edits_in_files(self):
+        return set().union(*self.edits_by_file().values())
 
     def committed_edits(self):
         return edits_in(run("git", "grep", "-h", "edit", "HEAD", cwd=self.path, env=ENVIRONMENT).stdout.decode())
@@ -193,7 +201,11 @@ class Story:
             return
         changes = tree.git("diff", "-U0", "HEAD") + tree.git("diff", "-U0", "--cached")
         self.test.assertEqual(re.findall(r"^-(?!--).*", changes, re.MULTILINE), [])
-        self.test.assertEqual(tree.edits_in_files() - tree.committed_edits() - uncommitted, set())
+        tracked, committed = tree.git("ls-files").splitlines(), tree.committed_edits()
+        for name, edits in tree.edits_by_file().items():
+            # An edited file that the present branch lacks stays whole.
+            if name in tracked or not edits & uncommitted:
+                self.test.assertEqual(edits - committed - uncommitted, set())
         if one["branch"] == other["branch"] != "":
             for state, rest in ((one, other), (other, one)):
                 self.test.assertTrue(state["head"] in rest["logged"] or state["head"] in tree.git("rev-list", "HEAD"))

@@ -78,12 +78,15 @@ Result<std::string> Git::run_up_to(int most_code, Words words, const Terms& term
   const Descriptor input(::memfd_create("input", MFD_CLOEXEC)), errors(::memfd_create("errors", MFD_CLOEXEC));
   if (!errors || ::pwrite(input.get(), terms.input.data(), terms.input.size(), 0) != std::ssize(terms.input))
     return failure_at("start", *program);
-  const auto command = words.front();
+  const auto command =
+      *std::ranges::find_if(words, [](const auto& word) { return word[0] != '-' && word.find('=') == word.npos; });
   words.insert(words.begin(),
                {*program, "-C", folder_, "-c", "core.hooksPath=/dev/null", "-c", "core.fsmonitor=false"});
+  auto variables = terms.variables;
+  if (!may_fetch_) variables.insert(variables.end(), {"GIT_NO_LAZY_FETCH=1", "GIT_ALLOW_PROTOCOL=none"});
   std::string out;
   auto code = run_program(words, {.output = [&](std::string_view piece) { out += piece; },
-                                  .environment = environment_for_git(folder_, terms.variables),
+                                  .environment = environment_for_git(folder_, variables),
                                   .input = input.get(),
                                   .errors = errors.get()});
   if (!code) return pass(std::move(code));
@@ -123,10 +126,17 @@ Result<GitFiles> Git::files_of(const std::string& tree) const {
 }
 
 Result<Git::Index> Git::index_at(const std::string& path) const {
-  auto listed = run({"ls-files", "--stage", "-z"}, with_index(path));
+  auto listed = run({"ls-files", "--stage", "-v", "-z"}, with_index(path));
   if (!listed) return pass(std::move(listed));
   Index out;
-  add_index_records(split_at(*listed, '\0'), out);
+  auto records = split_at(*listed, '\0');
+  for (auto& record : records) {  // begins with a letter for its marks
+    const auto name = record.substr(record.find('\t') + 1);
+    if (record[0] == 'S' || record[0] == 's') out.marks[name].emplace_back("--skip-worktree");
+    if (record[0] == 'h' || record[0] == 's') out.marks[name].emplace_back("--assume-unchanged");
+    record.erase(0, 2);
+  }
+  add_index_records(records, out);
   return out;
 }
 

@@ -42,14 +42,17 @@ class Git {
   struct Index {
     GitFiles files;  // has stage 2 of an overlap
     GitOverlaps overlaps;
+    std::map<std::string, Words> marks;  // the options --skip-worktree and --assume-unchanged that a path has got
   };
   struct Merge {
     std::string tree;  // has the overlaps between markers
     GitOverlaps overlaps;
   };
 
-  /// `folder` is the top of a working tree, or a repository.
-  explicit Git(std::string folder) : folder_(std::move(folder)) {}
+  /// `folder` is the top of a working tree, or a repository. `may_fetch`: a partial clone may get the objects that it
+  /// lacks, which runs programs and may wait for the network.
+  Git(std::string folder, bool may_fetch) : folder_(std::move(folder)), may_fetch_(may_fetch) {}
+  Git at(std::string folder) const { return {std::move(folder), may_fetch_}; }
 
   /// Returns the standard output.
   Result<std::string> run(Words words, const Terms& terms = {}) const;
@@ -73,6 +76,7 @@ class Git {
  private:
   Result<std::string> run_up_to(int most_code, Words words, const Terms& terms) const;
   std::string folder_;
+  bool may_fetch_;
 };
 
 /// An index file of its own, which goes with this object. It lies beside the user's, so that git finds a shared index.

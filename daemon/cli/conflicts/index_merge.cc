@@ -6,7 +6,6 @@
 
 #include "daemon/cli/common/ancestor.h"
 #include "daemon/cli/conflicts/siblings.h"
-#include "fs/git/refs.h"
 
 namespace kinfs::daemon {
 namespace {
@@ -80,26 +79,9 @@ Result<void> IndexMerge::stash_others(const GitFiles& kept, const GitOverlaps& o
     };
     if (std::ranges::all_of(version.staged, is_kept)) continue;
     const auto changes = "staged changes" + (version.host.empty() ? "" : " of " + version.host);
-    if (auto done = stash(version, "kinfs: " + changes); !done) return done;
-    notes.done.push_back(fmt::format("the {} are kept in `git stash list`", printable(changes)));
+    if (auto done = stash_files(checkout_, version.commit, version.staged, changes, notes); !done) return done;
   }
   return {};
-}
-
-Result<void> IndexMerge::stash(const Version& version, const std::string& message) const {
-  const auto& git = checkout_.git;
-  if (version.commit.empty())
-    return fail(Errc::kRefused, "two hosts have staged files, and git needs a commit to keep both; commit first");
-  const ScratchIndex index(checkout_.folder);
-  auto tree = git.call({"read-tree", version.commit}, with_index(index.path()))
-                  .and_then([&] { return git.change_index(index.path(), version.staged); })
-                  .and_then([&] { return git.line({"write-tree"}, with_index(index.path())); });
-  if (!tree) return pass(std::move(tree));
-  auto stash = git.commit(*tree, {version.commit}, "index of " + message).and_then([&](const std::string& staged) {
-    return git.commit(*tree, {version.commit, staged}, message);
-  });
-  if (!stash) return pass(std::move(stash));
-  return git.call({"update-ref", "--create-reflog", "-m", message, fs::kStashRef, *stash});
 }
 
 Result<void> IndexMerge::write(const GitFiles& wanted, const GitOverlaps& overlaps,
@@ -110,7 +92,16 @@ Result<void> IndexMerge::write(const GitFiles& wanted, const GitOverlaps& overla
   auto changes = changed_files(now->files, wanted);
   for (const auto& name : rewritten) changes[name] = blob_at(wanted, name);
   std::erase_if(changes, [&](const auto& one) { return now->overlaps.contains(one.first); });
-  return checkout_.git.change_index(path, changes, overlaps);
+  auto done = checkout_.git.change_index(path, changes, overlaps);
+  std::map<std::string, std::string> marked;  // the paths that have lost a mark, by its option
+  for (const auto& [name, options] : now->marks) {
+    if (!changes.contains(name) || !wanted.contains(name) || overlaps.contains(name)) continue;
+    for (const auto& option : options) marked[option] += name + '\0';
+  }
+  for (const auto& [option, names] : marked) {
+    if (done) done = checkout_.git.call({"update-index", option, "-z", "--stdin"}, {names});
+  }
+  return done;
 }
 
 }  // namespace kinfs::daemon

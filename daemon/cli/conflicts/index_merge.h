@@ -15,8 +15,7 @@ class IndexMerge {
   static Result<IndexMerge> read(const Repository& repository, const Checkout& checkout,
                                  const std::vector<GitFiles>& trees);
 
-  /// Returns the files of the version with this number.
-  const GitFiles& files(std::size_t version) const { return versions_.at(version).index.files; }
+  const Git::Index& version(std::size_t number) const { return versions_.at(number).index; }
   /// Returns `committed` with the staged changes that fit it, of the plain version first.
   GitFiles with_staged(GitFiles committed, const GitOverlaps& overlaps) const;
   /// Makes a stash of each version that has staged something which `kept` lacks, or at one of the `overlaps`.
@@ -37,7 +36,6 @@ class IndexMerge {
   };
   explicit IndexMerge(const Checkout& checkout) : checkout_(checkout) {}
   void find_base(const settle::File* file, const std::vector<GitFiles>& trees);
-  Result<void> stash(const Version& version, const std::string& message) const;
 
   const Checkout& checkout_;
   std::vector<Version> versions_;

@@ -8,7 +8,6 @@
 #include <algorithm>
 
 #include "daemon/cli/common/ancestor.h"
-#include "daemon/cli/common/process.h"
 #include "daemon/cli/conflicts/siblings.h"
 #include "daemon/cli/tree/open_path.h"
 #include "fs/git/reflog.h"
@@ -151,6 +150,47 @@ Result<std::vector<fs::ReflogVersion>> reflog_versions(const settle::File& file,
   return out;
 }
 
+/// Does not add a stash twice.
+Result<void> add_stash(const Git& git, const std::string& hash, const std::string& what,
+                       RepositoryNotes* notes = nullptr) {
+  if (git.run({"rev-list", "-g", fs::kStashRef, "--"}).value_or("").find(hash) != std::string::npos) return {};
+  auto done = git.call({"update-ref", "--create-reflog", "-m", "kinfs: " + what, fs::kStashRef, hash});
+  if (done && notes != nullptr)
+    notes->done.push_back(fmt::format("the {} are kept in `git stash list`", printable(what)));
+  return done;
+}
+
+Result<void> merge_contested_stashes(const Repository& repository) {
+  const auto& git = repository.git;
+  const auto log = repository.folder + "/logs/" + fs::kStashRef;
+  const auto* file = repository.file_at(log);
+  const auto contested = repository.refs.find(fs::kStashRef);
+  if (file == nullptr && contested == repository.refs.end()) return {};
+  auto top = git.line({"rev-parse", "-q", "--verify", fs::kStashRef}).value_or("");
+  auto tips = contested != repository.refs.end() ? contested->second.others : std::vector<Tip>();
+  auto logs = versions_of(file, log);
+  if (!logs && file != nullptr) return pass(std::move(logs));
+  auto listed = fmt::format("{}", fmt::join(logs.value_or(Git::Words()), "\n"));
+  if (file != nullptr && file->siblings_size() > 1) {
+    auto versions = reflog_versions(*file, 0);
+    if (!versions) return pass(std::move(versions));
+    const auto merged = fs::merge_stashes(*versions, {top});
+    const auto text = merged ? merged->log : fs::merge_reflogs(*versions);
+    if (auto done = decide(*file, file->siblings(0), &text, /*only_checks=*/false); !done) return done;
+  } else if (file != nullptr) {  // git has removed the plain log with its last stash
+    listed.clear();
+    for (const auto& entry : fs::reflog_entries(logs->front()))
+      tips.push_back({file->siblings(0).host(), std::string(entry.to)});
+  }
+  for (const auto& tip : tips) {
+    if (tip.hash == top || tip.is_outdated || (!top.empty() && fs::is_in_reflog(listed, tip.hash))) continue;
+    if (auto done = add_stash(git, tip.hash, "stash of " + tip.host); !done) return done;
+  }
+  if (file != nullptr && file->siblings_size() == 1 && ::unlink(path_of(*file, file->siblings(0)).c_str()) != 0)
+    return failure_at("remove", path_of(*file, file->siblings(0)));
+  return contested != repository.refs.end() ? delete_seconds(git, contested->second) : Result<void>();
+}
+
 }  // namespace
 
 Result<RefPlans> plan_refs(const Repository& repository, const RepositoryChoice& choice, RepositoryNotes& notes) {
@@ -202,35 +242,35 @@ Result<void> keep_detached_commits(const Repository& repository, RepositoryNotes
   return {};
 }
 
-Result<void> merge_stash_lists(const Repository& repository) {
-  const auto& git = repository.git;
-  const auto log = repository.folder + "/logs/" + fs::kStashRef;
-  const auto* file = repository.file_at(log);
-  const auto contested = repository.refs.find(fs::kStashRef);
-  if (file == nullptr && contested == repository.refs.end()) return {};
-  auto top = git.line({"rev-parse", "-q", "--verify", fs::kStashRef}).value_or("");
-  auto tips = contested != repository.refs.end() ? contested->second.others : std::vector<Tip>();
-  auto listed = fmt::format("{}", fmt::join(versions_of(file, log).value_or(Git::Words()), "\n"));
-  if (file != nullptr && file->siblings_size() > 1) {
-    auto versions = reflog_versions(*file, 0);
-    if (!versions) return pass(std::move(versions));
-    const auto merged = fs::merge_stashes(*versions, {top});
-    const auto text = merged ? merged->log : fs::merge_reflogs(*versions);
-    if (auto done = decide(*file, file->siblings(0), &text, /*only_checks=*/false); !done) return done;
-  } else if (file != nullptr) {  // git has removed the plain log with its last stash
-    listed.clear();
-    for (const auto& entry : fs::reflog_entries(read_small(path_of(*file, file->siblings(0)))))
-      tips.push_back({file->siblings(0).host(), std::string(entry.to)});
+Result<void> merge_stash_lists(const Repository& repository, RepositoryNotes& notes) {
+  if (auto done = merge_contested_stashes(repository); !done) return done;
+  for (const auto& [path, file] : repository.files) {
+    if (file.plain() != "autostash" && file.plain() != "MERGE_AUTOSTASH") continue;
+    auto texts = versions_of(&file, "");
+    if (!texts) return pass(std::move(texts));
+    for (int i = 0; i < file.siblings_size(); ++i) {
+      const auto what = "uncommitted edits of " + file.siblings(i).host();
+      if (auto done = add_stash(repository.git, fs::ref_value((*texts)[i]), what, &notes); !done) return done;
+    }
   }
-  for (const auto& tip : tips) {
-    if (tip.hash == top || tip.is_outdated || (!top.empty() && fs::is_in_reflog(listed, tip.hash))) continue;
-    auto done =
-        git.call({"update-ref", "--create-reflog", "-m", "kinfs: stash of " + tip.host, fs::kStashRef, tip.hash});
-    if (!done) return done;
-  }
-  if (file != nullptr && file->siblings_size() == 1 && ::unlink(path_of(*file, file->siblings(0)).c_str()) != 0)
-    return failure_at("remove", path_of(*file, file->siblings(0)));
-  return contested != repository.refs.end() ? delete_seconds(git, contested->second) : Result<void>();
+  return {};
+}
+
+Result<void> stash_files(const Checkout& checkout, const std::string& commit, const GitFiles& files,
+                         const std::string& what, RepositoryNotes& notes) {
+  const auto& git = checkout.git;
+  if (commit.empty())
+    return fail(Errc::kRefused, "two hosts have staged files, and git needs a commit to keep both; commit first");
+  const ScratchIndex index(checkout.folder);
+  auto tree = git.call({"read-tree", commit}, with_index(index.path()))
+                  .and_then([&] { return git.change_index(index.path(), files); })
+                  .and_then([&] { return git.line({"write-tree"}, with_index(index.path())); });
+  if (!tree) return pass(std::move(tree));
+  return git.commit(*tree, {commit}, "index of the " + what)
+      .and_then([&](const std::string& staged) {
+        return git.commit(*tree, {commit, staged}, what);
+      })
+      .and_then([&](const std::string& stash) { return add_stash(git, stash, what, &notes); });
 }
 
 Result<void> merge_reflog(const settle::File& file, int first) {

@@ -36,8 +36,12 @@ Result<RefPlans> plan_refs(const Repository& repository, const RepositoryChoice&
 Result<void> move_refs(const Repository& repository, const RefPlans& plans, RepositoryNotes& notes);
 /// Makes a branch of each commit that a host had checked out, and that no ref leads to. Call it after move_refs().
 Result<void> keep_detached_commits(const Repository& repository, RepositoryNotes& notes);
-/// Puts the stashes of all hosts into the list. Fails as Git and decide() do.
-Result<void> merge_stash_lists(const Repository& repository);
+/// Puts the stashes of all hosts into the list, also those that their unfinished commands have made. Fails as Git and
+/// decide() do.
+Result<void> merge_stash_lists(const Repository& repository, RepositoryNotes& notes);
+/// Adds a stash that changes `files` on top of `commit`. `what` names it, as in "staged changes". Fails as Git does.
+Result<void> stash_files(const Checkout& checkout, const std::string& commit, const GitFiles& files,
+                         const std::string& what, RepositoryNotes& notes);
 /// Merges the versions of a reflog, so that it ends with those of the version `first`. Fails as decide() does.
 Result<void> merge_reflog(const settle::File& file, int first);
 

@@ -157,7 +157,7 @@ Result<void> add_sides(const Repository& repository, Checkout& checkout) {
 
 Result<void> add_checkout(Repository& repository, const std::string& folder, std::string top) {
   if (!mount_above(top) || !is_there(top + "/.git")) top.clear();
-  const Git git(top.empty() ? folder : top);
+  const auto git = repository.git.at(top.empty() ? folder : top);
   Checkout out{folder, top, git, git.line({"symbolic-ref", "-q", "HEAD"}).value_or(""),
                git.line({"rev-parse", "-q", "--verify", "HEAD"}).value_or("")};
   for (const auto& [name, command] : fs::kUnfinishedCommands) {
@@ -278,11 +278,12 @@ std::string short_ref(const std::string& ref) {
   return is_short ? ref.substr(ref.find('/', ref.find('/') + 1) + 1) : ref;
 }
 
-Result<Repository> read_repository(const std::string& path) {
-  auto folder = Git(start_for_git(path)).line({"rev-parse", "--path-format=absolute", "--git-common-dir"});
+Result<Repository> read_repository(const std::string& path, bool may_fetch) {
+  const Git git(start_for_git(path), may_fetch);
+  auto folder = git.line({"rev-parse", "--path-format=absolute", "--git-common-dir"});
   auto files = folder.and_then(contested_files_of);
   if (!files) return pass(std::move(files));
-  Repository out{*folder, Git(start_for_git(*folder)), std::move(*files)};
+  Repository out{*folder, git.at(start_for_git(*folder)), std::move(*files)};
   auto done = add_refs(out);
   if (done && out.git.line({"rev-parse", "--is-bare-repository"}) != "true")
     done = add_checkout(out, *folder, out.git.line({"rev-parse", "--show-toplevel"}).value_or(""));
@@ -304,7 +305,8 @@ std::string repository_words(const settle::Conflict& conflict) {
   auto& [stamp, words] = known[conflict.path()];
   if (const auto now = conflict_stamp(conflict); std::exchange(stamp, now) == now) return words;
   if (!is_git_conflict(conflict)) return words = "";
-  auto parts = read_repository(conflict.path()).map(words_for).value_or(std::vector<std::string>());
+  auto parts =
+      read_repository(conflict.path(), /*may_fetch=*/false).map(words_for).value_or(std::vector<std::string>());
   if (const auto count = parts.size(); count > kMostParts) {
     parts.resize(kMostParts - 1);
     parts.push_back(fmt::format("and {} more", count - parts.size()));

@@ -61,7 +61,7 @@ struct Repository {
 bool is_git_conflict(const settle::Conflict& conflict);
 /// `path` is a repository, or the top of a working tree. Fails as Git does, and with kRefused if git keeps the refs in
 /// a form that kinfs cannot read.
-Result<Repository> read_repository(const std::string& path);
+Result<Repository> read_repository(const std::string& path, bool may_fetch = true);
 /// Returns the path of one of these files as fs::git_file_at() takes it.
 std::string path_in_repository(const Repository& repository, const std::string& path);
 /// Returns Repository::files anew.

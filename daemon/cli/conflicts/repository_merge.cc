@@ -120,10 +120,10 @@ class RepositoryMerge {
       : repository_(repository), options_(options) {}
 
   Result<void> run() {
-    auto done = check_finished().and_then([this] { return check_repository_files(repository_); });
-    auto plans = done.and_then([this] { return merge_stash_lists(repository_); }).and_then([this] {
-      return plan_refs(repository_, {.merges = true}, notes);
-    });
+    // `git rebase --abort` would remove the other host's autostash.
+    auto done = check_repository_files(repository_).and_then([this] { return merge_stash_lists(repository_, notes); });
+    if (done) done = check_finished();
+    auto plans = done.and_then([this] { return plan_refs(repository_, {.merges = true}, notes); });
     if (!plans) return pass(std::move(plans));
     for (const auto& checkout : repository_.checkouts) {
       const auto plan = plans->find(checkout.branch);
@@ -162,10 +162,17 @@ class RepositoryMerge {
                      : git.merge(plan.hash == checkout.head ? "HEAD" : plan.hash, plan.overlapping->second);
     auto target = merge.and_then([&](const Git::Merge& one) { return git.files_of(one.tree); });
     if (!target) return pass(std::move(target));
-    return trees_of_sides(checkout).map([&](std::vector<GitFiles> sides) {
-      return WorkingFiles::Trees{std::move(sides), git.files_of(checkout.fork).value_or(GitFiles()), std::move(*target),
-                                 std::move(merge->overlaps)};
-    });
+    auto sides = trees_of_sides(checkout);
+    if (!sides) return pass(std::move(sides));
+    WorkingFiles::Trees out{std::move(*sides), {}, {}, std::move(*target), std::move(merge->overlaps)};
+    if (out.of_sides.size() == 1) {
+      for (const auto* commit : {"stash@{0}^", "stash@{1}^", "stash@{2}^"})
+        out.stashed_on.push_back(git.files_of(commit).value_or(GitFiles()));
+      return out;
+    }
+    out.fork = git.files_of(checkout.fork).value_or(GitFiles());
+    out.head = git.files_of(checkout.head).value_or(GitFiles());
+    return out;
   }
 
   Result<void> merge_checkout(const Checkout& checkout, const RefPlan& plan) {
@@ -173,12 +180,14 @@ class RepositoryMerge {
     if (!trees) return pass(std::move(trees));
     auto index = IndexMerge::read(repository_, checkout, trees->of_sides);
     if (!index) return pass(std::move(index));
-    if (checkout.top.empty()) return index->stash_others(index->files(0), {}, notes);
+    if (checkout.top.empty()) return index->stash_others(index->version(0).files, {}, notes);
     WorkingFiles files(checkout, *trees);
-    if (auto planned = files.plan(index->files(0)); !planned) return planned;
+    if (auto planned = files.plan(index->version(0)); !planned) return planned;
     // All that is staged during a merge goes into its commit.
     const auto wanted = plan.overlapping ? trees->target : index->with_staged(trees->target, files.overlaps());
-    auto done = index->stash_others(wanted, files.overlaps(), notes).and_then([&] { return files.apply(); });
+    auto done = index->stash_others(wanted, files.overlaps(), notes);
+    if (done && plan.overlapping) done = files.stash_edits(notes);
+    if (done) done = files.apply();
     if (done) done = index->write(wanted, files.overlaps(), files.paths(/*only_contested=*/false));
     if (done && plan.overlapping) done = begin_merge(checkout, *plan.overlapping);
     if (!done) return done;
@@ -252,12 +261,13 @@ void print_notes(const std::string& path, const RepositoryNotes& notes) {
 }
 
 Result<void> resolve_with_notes(const Repository& repository, const std::string& host, RepositoryNotes& notes) {
-  auto done = check_repository_files(repository).and_then([&] { return merge_stash_lists(repository); });
+  auto done = check_repository_files(repository).and_then([&] { return merge_stash_lists(repository, notes); });
   for (const auto& checkout : repository.checkouts) {
     const auto kept = version_of_host(repository.file_at(checkout.folder + "/index"), host);
     done = done.and_then([&] { return trees_of_sides(checkout); })
                .and_then([&](const auto& trees) { return IndexMerge::read(repository, checkout, trees); })
-               .and_then([&](const IndexMerge& index) { return index.stash_others(index.files(kept), {}, notes); });
+               .and_then(
+                   [&](const IndexMerge& index) { return index.stash_others(index.version(kept).files, {}, notes); });
   }
   auto plans = done.and_then([&] { return plan_refs(repository, {.host = host}, notes); });
   if (!plans) return pass(std::move(plans));

@@ -8,6 +8,7 @@
 #include <filesystem>
 
 #include "daemon/cli/common/ancestor.h"
+#include "daemon/cli/common/past_path.h"
 #include "daemon/cli/conflicts/siblings.h"
 #include "daemon/cli/tree/open_path.h"
 #include "fs/settle/finder.h"
@@ -39,9 +40,12 @@ bool WorkingFiles::has_way_to(const std::string& path) const {
   return true;
 }
 
-Result<void> WorkingFiles::find_files(const GitFiles& staged) {
+Result<void> WorkingFiles::find_files(const Git::Index& index) {
   for (const auto& tree : trees_.of_sides) {
-    for (const auto& [path, blob] : changed_files(tree, trees_.target)) files_[path].versions = {{path, ""}};
+    for (const auto& [path, blob] : changed_files(tree, trees_.target)) {
+      files_[path].versions = {{path, ""}};
+      if (blob.is_absent()) moved_.insert(tree.at(path).hash);
+    }
   }
   auto found = conflicts_at(checkout_.top);
   if (!found) return pass(std::move(found));
@@ -49,8 +53,9 @@ Result<void> WorkingFiles::find_files(const GitFiles& staged) {
     if (conflict.kind() == settle::Conflict::REPOSITORY || !conflict.path().starts_with(checkout_.top + '/')) continue;
     const auto path = conflict.path().substr(checkout_.top.size() + 1);
     const auto& contested = conflict.files(0);
-    if (!files_.contains(path) && !trees_.target.contains(path) && !staged.contains(path)) continue;
+    if (!files_.contains(path) && !trees_.target.contains(path) && !index.files.contains(path)) continue;
     files_.erase(path);
+    if (index.marks.contains(path)) continue;  // its edits are not for git
     if (conflict.kind() != settle::Conflict::FILE || !fs::may_merge(contested) ||
         contested.siblings(0).name() != contested.plain())
       continue;
@@ -93,8 +98,8 @@ Result<void> WorkingFiles::hash_versions() {
   return {};
 }
 
-Result<void> WorkingFiles::plan(const GitFiles& staged) {
-  if (auto done = find_files(staged).and_then([this] { return hash_versions(); }); !done) return done;
+Result<void> WorkingFiles::plan(const Git::Index& index) {
+  if (auto done = find_files(index).and_then([this] { return hash_versions(); }); !done) return done;
   DiscardedVersions discarded;
   for (auto& [path, file] : files_) {
     auto wanted = content_for(path, file);
@@ -111,28 +116,88 @@ Result<void> WorkingFiles::plan(const GitFiles& staged) {
   return {};
 }
 
-bool WorkingFiles::is_committed(const std::string& path, const GitBlob& blob) const {
+bool WorkingFiles::is_committed(const std::string& path, const File& file, const GitBlob& blob) const {
+  if (trees_.of_sides.size() == 1) return false;
+  // Without a sibling, a host has gone back to the old bytes on purpose, unless `git restore` writes them now.
+  if (!file.contested && blob.hash == blob_at(trees_.fork, path).hash && blob.hash != blob_at(trees_.head, path).hash)
+    return false;
   const auto has_it = [&](const GitFiles& tree) { return blob_at(tree, path).hash == blob.hash; };
-  return trees_.of_sides.size() > 1 && (has_it(trees_.target) || std::ranges::any_of(trees_.of_sides, has_it));
+  return has_it(trees_.target) || std::ranges::any_of(trees_.of_sides, has_it) || moved_.contains(blob.hash);
 }
 
-std::optional<GitBlob> WorkingFiles::base_of(const std::string& path, const File& file, std::size_t version) const {
-  if (file.contested) {
-    const auto side = sides_of(*file.contested, checkout_)[version];
-    return side ? std::optional(blob_at(trees_.of_sides[*side], path)) : std::nullopt;
+/// Whether the history has the bytes of HEAD later than those of `other`.
+bool WorkingFiles::was_restored(const std::string& path, const GitBlob& other) const {
+  const auto head = blob_at(trees_.head, path);
+  const auto past = past_path(checkout_.top + '/' + path);
+  if (head == other || !head.is_regular() || !past) return false;
+  const auto last_came_ns = [&](const GitBlob& blob) {
+    const auto text = text_of(path, {}, {blob});
+    std::int64_t out = 0;
+    std::error_code ignored;
+    for (const auto& version : std::filesystem::directory_iterator(past->in("versions"), ignored)) {
+      const auto note = text ? version_note(version.path()) : std::nullopt;
+      if (note && note->size == text->size() && read_whole_file(version.path(), note->size) == text)
+        out = std::max(out, note->came_ns);
+    }
+    return out;
+  };
+  const auto other_ns = last_came_ns(other);
+  return other_ns != 0 && other_ns < last_came_ns(head);
+}
+
+std::optional<std::size_t> WorkingFiles::side_of(const std::string& path, const File& file, std::size_t version) const {
+  const auto& trees = trees_.of_sides;
+  const auto side_with = [&](const GitBlob& blob) {
+    const auto has_it = [&](const GitFiles& tree) { return blob_at(tree, path) == blob; };
+    return (std::ranges::find_if(trees, has_it) - trees.begin()) % trees.size();
+  };
+  if (!file.contested) {
+    // A host that commits a file or checks it out writes it. Any edit of another host would be a sibling.
+    const auto before = blob_at(trees_.fork, path);
+    for (const auto& tree : trees) {
+      const auto own = blob_at(tree, path);
+      if (!own.is_absent() && own != before)
+        return side_with(was_restored(path, own) ? blob_at(trees_.head, path) : own);
+    }
+    return side_with(before);
   }
-  // A host that commits a file or checks it out writes it. Any edit of another host would be a sibling.
-  const auto before = blob_at(trees_.fork, path);
-  for (const auto& tree : trees_.of_sides) {
-    if (const auto own = blob_at(tree, path); !own.is_absent() && own != before) return own;
+  const auto side = sides_of(*file.contested, checkout_)[version];
+  if (!side || !trees[*side].contains(path)) return std::nullopt;  // the version may have followed a rename
+  if (version == 0 || checkout_.fork.empty()) return side;
+  // Its host may have gone on with the plain name since the hosts met, and committed that.
+  const auto& sibling = file.versions[version];
+  const auto commits =
+      checkout_.git.line({"log", "-1", "--format=%H", "--no-show-signature", "--find-object=" + sibling.blob.hash,
+                          checkout_.fork + ".." + checkout_.sides[*side].commit, "--"});
+  const bool is_outdated = sibling.blob.hash != trees[*side].at(path).hash && !commits.value_or("").empty();
+  return is_outdated || sibling.host == file.versions[0].host ? std::nullopt : side;
+}
+
+Result<void> WorkingFiles::stash_edits(RepositoryNotes& notes) const {
+  std::map<std::size_t, GitFiles> edits;
+  for (const auto& [path, file] : files_) {
+    for (std::size_t i = 0; i < file.versions.size(); ++i) {
+      const auto& [name, host, blob] = file.versions[i];
+      if (!blob.is_regular() || is_committed(path, file, blob)) continue;
+      auto hash = checkout_.git.line({"-c", "core.safecrlf=false", "hash-object", "-w", "--path=" + path, "--", name});
+      if (!hash) return pass(std::move(hash));
+      auto side = side_of(path, file, i).value_or(i % checkout_.sides.size());
+      while (edits[side].contains(path)) ++side;
+      edits[side][path] = {blob.mode, *hash};
+    }
   }
-  return before;
+  for (const auto& [number, files] : edits) {
+    const auto& side = checkout_.sides[number % checkout_.sides.size()];
+    if (auto done = stash_files(checkout_, side.commit, files, "uncommitted edits of " + side.host, notes); !done)
+      return done;
+  }
+  return {};
 }
 
 Result<WorkingFiles::Content> WorkingFiles::content_for(const std::string& path, const File& file) {
   std::vector<std::size_t> edits;
   for (std::size_t i = 0; i < file.versions.size(); ++i) {
-    if (!is_committed(path, file.versions[i].blob)) edits.push_back(i);
+    if (!is_committed(path, file, file.versions[i].blob)) edits.push_back(i);
   }
   Result<Content> out = Content{blob_at(trees_.target, path)};
   if (!edits.empty() && trees_.overlaps.contains(path)) {
@@ -140,7 +205,13 @@ Result<WorkingFiles::Content> WorkingFiles::content_for(const std::string& path,
     if (file.versions.size() == 2) return with_both_sides(path, file);
   }
   if (trees_.of_sides.size() == 1 && file.contested) {
-    out = Content{file.versions[0].blob, 0};
+    // A host that has stashed its edits has not undone the commit that another host has made of them.
+    const auto is_stashed = [&](std::size_t i) {
+      const auto has_it = [&](const GitFiles& tree) { return blob_at(tree, path).hash == file.versions[i].blob.hash; };
+      return !has_it(trees_.target) && std::ranges::any_of(trees_.stashed_on, has_it);
+    };
+    if (!std::ranges::all_of(edits, is_stashed)) std::erase_if(edits, is_stashed);
+    out = Content{file.versions[edits.front()].blob, edits.front()};
     edits.erase(edits.begin());
   }
   for (const auto edit : edits)
@@ -151,7 +222,7 @@ Result<WorkingFiles::Content> WorkingFiles::content_for(const std::string& path,
 /// The overlaps of the commits and those of the edits share their markers.
 Result<WorkingFiles::Content> WorkingFiles::with_both_sides(const std::string& path, const File& file) {
   auto stages = trees_.overlaps.at(path);
-  const std::size_t own = base_of(path, file, 1) == stages[2] ? 1 : 0;
+  const std::size_t own = blob_at(trees_.of_sides[side_of(path, file, 0).value_or(0)], path) == stages[3] ? 1 : 0;
   const auto side = [&](std::size_t i) {
     return text_of(path, file, {file.versions[i].blob, i}).map([&](Bytes text) {
       return fs::Text{file.versions[i].host, std::move(text)};
@@ -167,15 +238,16 @@ Result<WorkingFiles::Content> WorkingFiles::with_both_sides(const std::string& p
 Result<WorkingFiles::Content> WorkingFiles::with_edit(const std::string& path, const File& file, std::size_t edit,
                                                       Content ours) {
   const auto& version = file.versions[edit];
-  const auto base = base_of(path, file, edit);
   if (version.blob.is_absent()) return stays_as_it_is();
+  const auto side = side_of(path, file, edit);
+  const auto base = side ? std::optional(blob_at(trees_.of_sides[*side], path)) : std::nullopt;
   const bool is_unchanged =
       ours.blob.is_absent() || ours.blob.hash == version.blob.hash || (base && ours.blob.hash == base->hash);
   if (!ours.text && is_unchanged) return Content{version.blob, edit};
   std::optional<Bytes> before;
   if (!base) {
     const auto& contested = *file.contested;
-    const auto& sibling = contested.siblings(static_cast<int>(edit));
+    const auto& sibling = contested.siblings(std::max(1, static_cast<int>(edit)));
     auto found = common_ancestor(path_of(contested, contested.siblings(static_cast<int>(sibling.nearest()))),
                                  path_of(contested, sibling));
     if (found && fs::is_text(*found)) before = std::move(*found);
@@ -245,6 +317,8 @@ Result<void> WorkingFiles::change(const std::string& path, const File& file, Git
     to_check_out[path] = wanted.blob;
     return {};
   }
+  // `git rm --cached` takes a file out of git, and leaves it to its user.
+  if (checkout_.git.call({"--no-literal-pathspecs", "check-ignore", "--no-index", "-q", "--", "./" + path})) return {};
   if (::unlink(whole.c_str()) != 0) return failure_at("remove", whole);
   for (auto folder = std::filesystem::path(whole).parent_path();
        folder != checkout_.top && ::rmdir(folder.c_str()) == 0;)

@@ -6,10 +6,11 @@
 #pragma once
 
 #include <optional>
+#include <set>
 #include <string>
 #include <vector>
 
-#include "daemon/cli/conflicts/repository.h"
+#include "daemon/cli/conflicts/ref_merge.h"
 #include "fs/settle/text.h"
 
 namespace kinfs::daemon {
@@ -18,17 +19,20 @@ class WorkingFiles {
  public:
   struct Trees {
     std::vector<GitFiles> of_sides;
-    GitFiles fork;
+    GitFiles fork, head;
     GitFiles target;       // to be checked out; it has its overlaps between markers
     GitOverlaps overlaps;  // of that merge
+    std::vector<GitFiles> stashed_on = {};  // if there is one side: the commits on which the latest stashes were made
   };
   /// Both must outlive this object, and the checkout must have a top.
   WorkingFiles(const Checkout& checkout, const Trees& trees)
       : checkout_(checkout), trees_(trees), overlaps_(trees.overlaps) {}
 
-  /// Works out all changes, and checks that this user may make them. `staged` has further tracked files. Fails as Git
+  /// Works out all changes, and checks that this user may make them. `index` has further tracked files. Fails as Git
   /// and decide() do.
-  Result<void> plan(const GitFiles& staged);
+  Result<void> plan(const Git::Index& index);
+  /// Makes a stash of each host's edits of the files in the plan, since `git merge --abort` would drop them.
+  Result<void> stash_edits(RepositoryNotes& notes) const;
   /// Returns those of the trees, and those of the edits.
   const GitOverlaps& overlaps() const { return overlaps_; }
   /// Returns the paths of the files that may change; with `only_contested`, of those whose siblings go.
@@ -53,7 +57,7 @@ class WorkingFiles {
     std::optional<Content> wanted = {};  // none: it stays as it is
   };
 
-  Result<void> find_files(const GitFiles& staged);
+  Result<void> find_files(const Git::Index& index);
   Result<void> hash_versions();
   /// These fail with kFormat if the file has to stay as it is.
   Result<Content> content_for(const std::string& path, const File& file);
@@ -64,9 +68,10 @@ class WorkingFiles {
   Result<Bytes> text_of(const std::string& path, const File& file, const Content& content) const;
   /// Returns the hash of the new blob.
   Result<std::string> store(const std::string& path, const Bytes& text) const;
-  /// Returns the committed blob that a version has changed; nullopt if only the history can tell.
-  std::optional<GitBlob> base_of(const std::string& path, const File& file, std::size_t version) const;
-  bool is_committed(const std::string& path, const GitBlob& blob) const;
+  /// Returns the side whose committed file a version has changed; nullopt if only the history has its ancestor.
+  std::optional<std::size_t> side_of(const std::string& path, const File& file, std::size_t version) const;
+  bool is_committed(const std::string& path, const File& file, const GitBlob& blob) const;
+  bool was_restored(const std::string& path, const GitBlob& other) const;
   /// Whether no file or link stands in the place of a folder on the way.
   bool has_way_to(const std::string& path) const;
   Result<void> change(const std::string& path, const File& file, GitFiles& to_check_out) const;
@@ -75,6 +80,7 @@ class WorkingFiles {
   const Trees& trees_;
   GitOverlaps overlaps_;
   std::map<std::string, File> files_;
+  std::set<std::string> moved_;  // the hashes of committed files whose paths the target lacks
 };
 
 }  // namespace kinfs::daemon

@@ -113,7 +113,7 @@ std::map<fs::DirectoryId, std::vector<ExcludeKeeper::Sibling>> ExcludeKeeper::si
   return out;
 }
 
-/// An index that cannot be understood tracks nothing.
+/// An index that cannot be understood tracks nothing. A file whose changes git passes over may have got a secret.
 Task<Result<Unit>> ExcludeKeeper::read_tracked(fs::DirectoryId with_index) {
   fs::BlockCache blocks(fs::kMostExcludeBytes);
   GitFolder repository(access_.store(), client_, blocks, with_index, with_index);
@@ -123,7 +123,8 @@ Task<Result<Unit>> ExcludeKeeper::read_tracked(fs::DirectoryId with_index) {
     if (!bytes && bytes.error().code != Errc::kNotFound) co_return pass(std::move(bytes));
     parts.push_back(fs::parse_git_index(bytes.value_or("")).value_or(fs::GitIndex()));
   }
-  tracked_[with_index] = fs::tracked_paths(std::move(parts[0]), std::move(parts[1])).value_or(std::set<std::string>());
+  tracked_[with_index] = fs::tracked_paths(std::move(parts[0]), std::move(parts[1]), /*only_watched=*/true)
+                             .value_or(std::set<std::string>());
   co_return Unit{};
 }
 
