@@ -61,6 +61,15 @@ std::vector<ReflogEntry> reflog_entries(ByteView log) {
   return out;
 }
 
+std::vector<ReflogEntry> entries_since(ByteView log, ByteView other) {
+  const auto shared = identities_in(other);
+  auto out = reflog_entries(log);
+  const auto last =
+      std::find_if(out.rbegin(), out.rend(), [&](const auto& one) { return shared.contains(one.identity()); });
+  out.erase(out.begin(), last.base());
+  return out;
+}
+
 std::string last_in_reflog(ByteView log) {
   const auto entries = reflog_entries(log);
   return entries.empty() ? "" : std::string(entries.back().to);
@@ -75,7 +84,8 @@ bool has_moved_on(ByteView log, ByteView hash) {
   std::int64_t came_s = 0, went_s = -1;
   std::set<ByteView> arrivals, departures;
   for (const auto& entry : reflog_entries(log)) {
-    if (entry.message == kJunction || entry.from == entry.to || (entry.to != hash && entry.from != hash)) continue;
+    if (entry.message.starts_with("kinfs: ") || entry.from == entry.to || (entry.to != hash && entry.from != hash))
+      continue;
     (entry.to == hash ? arrivals : departures).insert(entry.line);
     auto& last_s = entry.to == hash ? came_s : went_s;
     last_s = std::max(last_s, entry.time_s);

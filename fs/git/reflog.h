@@ -18,14 +18,21 @@ struct ReflogEntry {
 
   /// git rewrites `from` when it drops the entry before, so that is left out.
   ByteView identity() const { return line.substr(from.size()); }
+  /// Whether HEAD has got another branch. The message then ends in "OLD to NEW".
+  bool is_switch() const {
+    return message.starts_with("checkout: moving from ") || message.starts_with("Branch: renamed ");
+  }
 };
 /// The oldest entry comes first.
 std::vector<ReflogEntry> reflog_entries(ByteView log);
+/// Returns the entries of `log` after the last one that `other` has too.
+std::vector<ReflogEntry> entries_since(ByteView log, ByteView other);
 /// Returns the last value of the ref; empty if the log has no entry.
 std::string last_in_reflog(ByteView log);
 /// Whether the ref has once had this value.
 bool is_in_reflog(ByteView log, ByteView hash);
-/// Whether the ref has moved on from `hash` since it last got that value. `log` may be several versions in a row.
+/// Whether a user has moved the ref on from `hash` since it last got that value. `log` may be several versions in a
+/// row.
 bool has_moved_on(ByteView log, ByteView hash);
 
 struct ReflogVersion {

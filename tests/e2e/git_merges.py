@@ -75,13 +75,16 @@ class Merging(RepositoryTest):
 
     def test_resolve_keeps_all_work(self):
         self.tell({"r": ("", f"{commit('a')}; git tag v1; echo home > c; git stash -q; echo home > s; git add s; rm s",
-                         f"{commit('b')}; git tag v1; echo away > c; git stash -q")})
+                         f"{commit('b')}; git tag v1; echo away > c; git stash -q"),
+                   "other": ("", f"{commit('a')}; git tag v1", f"{commit('b')}; git tag v1")})
         said = self.says(DONE, "resolve", "--host", "host3", "r/.git")
         self.assertIn("the branch main of host1 is kept as main-host1", said)
         self.assertEqual(self.git("r", "log --no-walk=unsorted --format=%s main main-host1"), ["b1", "a1"])
         self.assertEqual(self.git("r", "log --no-walk=unsorted --format=%s v1 v1-host1"), ["b1", "a1"])
         self.assertEqual(self.git("r", "show stash@{0}:s stash@{1}:c stash@{2}:c"), ["home", "away", "home"])
-        self.assertNotIn("r/.git", self.listed())
+        self.says(DONE, "resolve", "--host", "host1", "other/.git")
+        self.assertEqual(self.git("other", "log --no-walk=unsorted --format=%s main main-host3"), ["a1", "b1"])
+        self.assertEqual([name for name in self.listed() if name.endswith(".git")], [])
 
 
 class Layouts(RepositoryTest):
@@ -179,17 +182,35 @@ class Layouts(RepositoryTest):
                    "values": ("", "git config user.name one", "git config user.name two"),
                    "last": ("", "echo 1 > .git/FETCH_HEAD", "echo 2 > .git/FETCH_HEAD")})
         self.wait_for(["sections/.git", "values/.git"])
-        self.assertIn("host1 and host3 have changed config", self.says(ATTENTION, "conflicts", "values"))
+        self.assertIn("config has changes of host1 and host3", self.says(ATTENTION, "conflicts", "values"))
         self.says(ATTENTION, "merge", ".")
         self.assertEqual((sorted(self.listed()), self.git("sections", "remote")), (["values/.git"], ["one", "two"]))
 
-    def test_an_unfinished_rebase_is_left_alone(self):
-        self.tell({"r": (f"git switch -qc side; {commit('a')}; git switch -q main; {commit('a', 2)}",
-                         commit("b"), "! git rebase side 2>&1")})
-        self.assertIn("git rebase --abort", self.says(ATTENTION, "merge", "r"))
-        self.git("r", "rebase --abort")
-        self.says(DONE, "merge", "r")
-        self.assertEqual(self.subjects("r", "--branches"), ["a1", "a2", "b1", "start"])
+    def test_a_stopped_rebase_can_be_finished_or_aborted(self):
+        ends = {"aborted": "rebase --abort",
+                "finished": "checkout -q --theirs a; git add a; git restore .; GIT_EDITOR=: git rebase --continue"}
+        story = (f"git switch -qc side; {commit('a')}; git switch -q main; {commit('a', 2)}",
+                 f"{commit('b')}; echo edit >> c", "! git rebase side 2>&1")
+        self.tell(dict.fromkeys(ends, story))
+        for name, end in ends.items():
+            self.assertIn("git rebase --abort", self.says(ATTENTION, "merge", name))
+            self.git(name, end)
+            self.assertEqual(self.git(name, "stash show -p | grep ^+e"), ["+edit"])
+            self.says(DONE, "merge", name)
+        self.assertEqual(self.subjects("aborted", "main"), ["a2", "b1", "start"])
+        self.assertEqual(self.subjects("finished", "--no-merges"), ["a1", "a2", "a2", "b1", "start"])
+
+    def test_deleted_and_renamed_branches(self):
+        self.tell({"deleted": ("git branch one; git branch two; git gc -q", "git branch -qD one", "git branch -qD two"),
+                   "renamed": ("", commit("a"), f"git branch -m trunk; {commit('b')}"),
+                   "added": ("", commit("a"), commit("a", 9))})
+        self.assertIn("host1 has deleted one", self.says(ATTENTION, "conflicts", "deleted"))
+        self.assertRegex(self.says(ATTENTION, "diff", "added/.git"), r"main of host1:\n  \w+ a1\n$")
+        self.assertIn("trunk is checked out; host1 was on main", self.says(DONE, "merge", "deleted", "renamed"))
+        self.assertEqual(self.git("deleted", "branch"), ["* main"])
+        wait_until(lambda: self.git("added", "status -s"), 10, "git shows the sibling")
+        self.git("added", "add -A; git commit -qm later")
+        self.assertIn("git rm a.+host1-", self.says(ATTENTION, "merge", "added"))
 
     def test_git_runs_only_for_the_owner(self):
         self.tell({"r": ("", commit("a"), commit("b"))}, ANNA)
@@ -221,6 +242,16 @@ class Bookkeeping(RepositoryTest):
         self.says(DONE, "merge", ".")
         self.assertEqual(self.git("both-staged", "status -s"), ["A  one", "A  two"])
         self.assertEqual(self.git("aborted", "show :new") + self.git("switched", "status -s"), ["1"])
+
+    def test_a_log_that_arrives_before_its_ref_settles_nothing(self):
+        self.tell({"switched": ("", commit("a"),
+                                "echo $(git rev-parse HEAD HEAD) 'a <a> 1 +0000\tcheckout: moving from main to new' "
+                                ">> .git/logs/HEAD"),
+                   "reset": (commit("a"), "git reset -q",
+                             "echo $(git rev-parse HEAD HEAD~) 'a <a> 1 +0000\treset' >> .git/logs/HEAD"),
+                   "then": ("", "git reset -q", "sleep 1; git reset -q")})
+        self.wait_for(["switched/.git", "reset/.git"])
+        self.assertEqual(len(glob.glob(self.path(HOME, "*/.git/logs/HEAD.+*"))), 2)
 
     def test_a_merge_by_git_ends_the_conflict(self):
         second = "$(git branch --format='%(refname)' | grep -F +)"

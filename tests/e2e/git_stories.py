@@ -164,10 +164,14 @@ class Story:
         self.has_stopped = bool(tree.stopped())
         if self.seed % 2:
             way = self.random.choice(("--newest", "--host=host1", "--host=host2"))
-            if self.kinfs(tree, "resolve", "-r", way, ".")[0] != 0:  # that host may have no part in a conflict
+            code, said = self.kinfs(tree, "resolve", "-r", way, ".")
+            if code != 0:
+                for line in re.findall("is not resolved: (.*)", said):
+                    self.test.assertRegex(line, "^it has no version of host|has worked on the other host's state")
                 self.test.assertEqual(self.kinfs(tree, "resolve", "-r", "--newest", ".")[0], 0)
             return
         self.code, said = self.kinfs(tree, "merge", self.random.choice((".", ".git")))
+        self.test.assertIn(self.code, (0, 1))
         if self.has_stopped:
             for command in tree.stopped():
                 self.test.assertTrue(f"git {command} --abort" in said or self.kinfs(tree, "conflicts", ".git")[0] == 0)

@@ -5,6 +5,7 @@
 #include <algorithm>
 
 #include "daemon/cli/common/ancestor.h"
+#include "daemon/cli/conflicts/repository_merge.h"
 #include "daemon/cli/conflicts/siblings.h"
 #include "fs/past/times.h"
 #include "storage/base/standard_streams.h"
@@ -53,6 +54,21 @@ int diff_file(const settle::File& file, bool base) {
   return kExitAttention;
 }
 
+/// Lists the commits that only one host has on a branch. Returns false if git fails.
+bool print_commits(const settle::Conflict& conflict) {
+  const auto repository = read_repository(conflict.path(), /*may_fetch=*/false);
+  if (!repository) return false;
+  fmt::print("{}: {}\n", pasteable(conflict.path()), repository_words(conflict));
+  for (const auto& [name, ref] : repository->refs) {
+    for (const auto& tip : ref.tips()) {
+      const auto own = repository->git.run(ref.own_commits(tip, {"rev-list", "--oneline"})).value_or("");
+      if (!own.empty()) fmt::print("{} of {}:\n", printable(short_ref(name)), printable(tip.host));
+      for (const auto& line : split_at(own, '\n')) fmt::print("  {}\n", printable(line));
+    }
+  }
+  return true;
+}
+
 }  // namespace
 
 int diff(const DiffOptions& options) {
@@ -61,7 +77,11 @@ int diff(const DiffOptions& options) {
   if (found->conflicts().empty()) complain(pasteable(options.path) + " has no conflict");
   int code = kExitDone;
   for (const auto& conflict : found->conflicts()) {
-    for (const auto& file : conflict.files()) code = std::max(code, diff_file(file, options.base));
+    const bool is_told = is_git_conflict(conflict) && print_commits(conflict);
+    if (is_told) code = std::max<int>(code, kExitAttention);
+    for (const auto& file : conflict.files()) {
+      if (!is_told || !is_resolved_by_git(conflict, file)) code = std::max(code, diff_file(file, options.base));
+    }
   }
   return code;
 }

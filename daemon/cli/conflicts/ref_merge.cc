@@ -8,6 +8,7 @@
 #include <algorithm>
 
 #include "daemon/cli/common/ancestor.h"
+#include "daemon/cli/common/process.h"
 #include "daemon/cli/conflicts/siblings.h"
 #include "daemon/cli/tree/open_path.h"
 #include "fs/git/reflog.h"
@@ -40,6 +41,8 @@ class RefPlanner {
       : repository_(repository), git_(repository.git), name_(name), choice_(choice), notes_(notes) {}
 
   Result<RefPlan> plan(const ContestedRef& ref) {
+    if (ref.others.empty() && std::ranges::count(repository_.checkouts, name_, &Checkout::branch) == 0)
+      return RefPlan{"", printable(fmt::format("{} is deleted, as on {}", short_ref(name_), ref.deleted_by))};
     auto tips = ref.others;
     tips.insert(tips.begin(), ref.plain);
     const auto is_chosen = [&](const Tip& tip) {
@@ -131,7 +134,9 @@ class RefPlanner {
 Result<void> delete_seconds(const Git& git, const ContestedRef& ref) {
   for (const auto& tip : ref.others) {
     if (tip.second.empty()) continue;
-    if (auto done = git.call({"update-ref", "--no-deref", "-d", tip.second, tip.hash}); !done) return done;
+    // A sibling has gone by itself if the plain name has got its bytes.
+    auto done = git.call({"update-ref", "--no-deref", "-d", tip.second, tip.hash});
+    if (!done && git.call({"rev-parse", "-q", "--verify", tip.second})) return done;
   }
   return {};
 }
@@ -211,11 +216,34 @@ Result<void> move_refs(const Repository& repository, const RefPlans& plans, Repo
     const auto checkout = std::ranges::find(repository.checkouts, name, &Checkout::branch);
     const auto& git = checkout != repository.checkouts.end() ? checkout->git : repository.git;
     Result<void> done;
-    if (plan.hash != ref.plain.hash)
+    if (plan.hash.empty() && !ref.plain.hash.empty()) done = git.call({"update-ref", "-d", name, ref.plain.hash});
+    if (!plan.hash.empty() && plan.hash != ref.plain.hash)
       done = git.call({"update-ref", "-m", "kinfs: settled a conflict", name, plan.hash, ref.plain.hash});
     if (done) done = delete_seconds(git, ref);
     if (!done) return done;
     if (!plan.note.empty()) notes.done.push_back(plan.note);
+  }
+  return {};
+}
+
+Result<void> free_rebased_branch(const Checkout& checkout, RepositoryNotes& notes) {
+  const auto& git = checkout.git;
+  for (const std::string state : {"/rebase-merge/", "/rebase-apply/"}) {
+    const auto branch = fs::ref_value(read_small(checkout.folder + state + "head-name"));
+    const auto before = fs::ref_value(read_small(checkout.folder + state + "orig-head"));
+    if (!branch.starts_with(fs::kBranchRefs) || !fs::is_git_hash(before)) continue;
+    const auto tip = git.line({"rev-parse", "-q", "--verify", branch}).value_or(before);
+    if (tip == before) continue;
+    const auto side = std::ranges::find(checkout.sides, tip, &Side::commit);
+    const auto host = fs::host_label(side != checkout.sides.end() ? side->host : "");
+    const auto name_at = branch.rfind('/') + 1;
+    const auto second = branch.substr(0, name_at) + fs::sibling_name(branch.substr(name_at), host, "kept");
+    auto done = git.call({"update-ref", second, tip, ""}).and_then([&] {
+      return git.call({"update-ref", "-m", "kinfs: made way for the rebase", branch, before, tip});
+    });
+    if (!done) return done;
+    notes.done.push_back(printable(fmt::format("the new commits of {} wait on {} until the rebase has ended",
+                                               short_ref(branch), short_ref(second))));
   }
   return {};
 }

@@ -22,7 +22,7 @@ struct RepositoryNotes {
 };
 
 struct RefPlan {
-  std::string hash;  // the ref's new value; empty: it stays absent
+  std::string hash;  // the ref's new value; empty: it is deleted, or stays absent
   std::string note = {};
   /// A tip that cannot be merged by itself into a branch that is checked out. Tip::second is its new branch.
   std::optional<Tip> overlapping = {};
@@ -34,6 +34,9 @@ using RefPlans = std::map<std::string, RefPlan>;
 Result<RefPlans> plan_refs(const Repository& repository, const RepositoryChoice& choice, RepositoryNotes& notes);
 /// Moves the refs, and deletes their siblings. Fails likewise, also if a ref has moved meanwhile.
 Result<void> move_refs(const Repository& repository, const RefPlans& plans, RepositoryNotes& notes);
+/// git can only finish a rebase whose branch has not moved, and an abort moves it back. If another host has committed
+/// to that branch, this makes its tip a second branch, for a later merge.
+Result<void> free_rebased_branch(const Checkout& checkout, RepositoryNotes& notes);
 /// Makes a branch of each commit that a host had checked out, and that no ref leads to. Call it after move_refs().
 Result<void> keep_detached_commits(const Repository& repository, RepositoryNotes& notes);
 /// Puts the stashes of all hosts into the list, also those that their unfinished commands have made. Fails as Git and

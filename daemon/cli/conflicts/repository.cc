@@ -51,7 +51,9 @@ Result<void> add_packed_refs(Repository& repository, const RefValues& values, Re
     RefValues before;
     const auto ancestor = common_ancestor(path_of(*file), path_of(*file, sibling)).value_or("");
     for (const auto& ref : fs::packed_refs_in(ancestor, "refs/")) before.emplace(ref.name, ref.tip);
+    auto deleted = before;
     for (const auto& ref : fs::packed_refs_in((*texts)[i], "refs/")) {
+      deleted.erase(std::string(ref.name));
       const std::string name(ref.name), now = values.contains(name) ? values.at(name) : "";
       Tip tip{sibling.host(), std::string(ref.tip), "", before[name] == ref.tip};
       const auto made =
@@ -63,6 +65,11 @@ Result<void> add_packed_refs(Repository& repository, const RefValues& values, Re
       auto& contested = repository.refs[name];
       contested.plain = {file->siblings(0).host(), now, "", !now.empty() && now == before[name]};
       contested.others.push_back(std::move(tip));
+    }
+    for (const auto& [name, hash] : deleted) {
+      const bool is_untouched =
+          values.contains(name) && values.at(name) == hash && !is_there(repository.folder + '/' + name);
+      if (is_untouched && name != fs::kStashRef) repository.refs[name].deleted_by = sibling.host();
     }
   }
   return {};
@@ -102,34 +109,15 @@ Result<void> add_refs(Repository& repository) {
   return {};
 }
 
-/// Returns the branch to which the log of HEAD has last moved; nothing if it never has.
-std::string last_branch_in(const std::string& log) {
-  std::string out;
+/// Returns the branches that the log of HEAD has left and entered, in its order.
+std::vector<std::string> branches_in(const std::string& log) {
+  std::vector<std::string> out;
   for (const auto& entry : fs::reflog_entries(log)) {
-    const auto& said = entry.message;
-    if (said.starts_with("checkout: moving from ")) out = said.substr(said.rfind(' ') + 1);
+    if (!entry.is_switch()) continue;
+    const auto words = split_at(std::string(entry.message) + ' ', ' ');
+    out.insert(out.end(), {short_ref(words[words.size() - 3]), short_ref(words.back())});
   }
   return out;
-}
-
-/// Returns the value of the last entry of `log` that `other` has too.
-std::string last_shared_in(const std::string& log, const std::string& other) {
-  std::set<ByteView> shared;
-  for (const auto& entry : fs::reflog_entries(other)) shared.insert(entry.line);
-  std::string out;
-  for (const auto& entry : fs::reflog_entries(log)) out = shared.contains(entry.line) ? entry.to : out;
-  return out;
-}
-
-/// Returns the branch from which the log of HEAD has first moved to another one.
-std::string branch_before_moves(const std::string& log, const std::string& otherwise) {
-  constexpr std::string_view kMove = "checkout: moving from ";
-  for (const auto& entry : fs::reflog_entries(log)) {
-    if (!entry.message.starts_with(kMove)) continue;
-    const auto names = entry.message.substr(kMove.size());
-    return std::string(names.substr(0, names.find(' ')));
-  }
-  return otherwise;
 }
 
 Result<void> add_sides(const Repository& repository, Checkout& checkout) {
@@ -138,13 +126,16 @@ Result<void> add_sides(const Repository& repository, Checkout& checkout) {
   if (file != nullptr) {
     auto logs = versions_of(file, "");
     if (!logs) return pass(std::move(logs));
-    const auto first = branch_before_moves(fmt::format("{}", fmt::join(*logs, "\n")), short_ref(checkout.branch));
+    const auto all = branches_in(fmt::format("{}", fmt::join(*logs, "\n")));
+    const auto first = all.empty() ? short_ref(checkout.branch) : all.front();
     for (int i = 0; i < file->siblings_size(); ++i) {
-      const auto commit = fs::last_in_reflog((*logs)[i]), branch = last_branch_in((*logs)[i]);
+      const auto commit = fs::last_in_reflog((*logs)[i]);
+      const auto own = branches_in((*logs)[i]);
       if (!fs::is_git_hash(commit) || commit.find_first_not_of('0') == std::string::npos) continue;
-      sides.push_back({file->siblings(i).host(), commit, branch.empty() ? first : branch});
+      sides.push_back({file->siblings(i).host(), commit, own.empty() ? first : own.back()});
     }
-    checkout.fork = last_shared_in(logs->back(), logs->front());
+    const auto own = fs::entries_since(logs->back(), logs->front());
+    checkout.fork = own.empty() ? fs::last_in_reflog(logs->back()) : std::string(own.front().from);
   }
   if (sides.size() > 1) return {};
   const auto ref = repository.refs.find(checkout.branch);
@@ -165,6 +156,9 @@ Result<void> add_checkout(Repository& repository, const std::string& folder, std
   }
   if (is_there(folder + "/rebase-apply/applying")) out.unfinished = "am";
   auto added = add_sides(repository, out);
+  const auto ref = repository.refs.find(out.branch);
+  if (added && ref != repository.refs.end() && ref->second.plain.host == kUnknownHost)
+    ref->second.plain.host = out.sides.front().host;
   repository.checkouts.push_back(std::move(out));
   return added;
 }
@@ -175,13 +169,10 @@ std::string start_for_git(const std::filesystem::path& path) {
 }
 
 std::string commits_words(const Repository& repository, const std::string& name, const ContestedRef& ref) {
-  std::vector<Tip> tips = ref.others;
-  if (!ref.plain.hash.empty()) tips.insert(tips.begin(), ref.plain);
+  const auto tips = ref.tips();
   std::vector<std::string> parts;
   for (const auto& tip : tips) {
-    Git::Words words{"rev-list", "--count", tip.hash, "--not"};
-    for (const auto& other : tips) words.insert(words.end(), &other != &tip ? 1 : 0, other.hash);
-    const auto count = repository.git.line(words).value_or("0");
+    const auto count = repository.git.line(ref.own_commits(tip, {"rev-list", "--count"})).value_or("0");
     const char* noun = !parts.empty() ? "" : count == "1" ? " commit" : " commits";
     if (count != "0") parts.push_back(fmt::format("{}{} of {}", count, noun, printable(tip.host)));
   }
@@ -193,10 +184,15 @@ std::string commits_words(const Repository& repository, const std::string& name,
 std::vector<std::string> words_for(const Repository& repository) {
   std::vector<std::string> out;
   for (const auto& [name, ref] : repository.refs) {
-    if (name.starts_with(fs::kBranchRefs)) out.push_back(commits_words(repository, name, ref));
-    if (name.starts_with(fs::kTagRefs))
+    const bool is_gone = ref.plain.hash.empty() && std::ranges::all_of(ref.others, &Tip::is_outdated);
+    if (is_gone || ref.others.empty()) {
       out.push_back(
-          fmt::format("{} has its own tag {}", printable(ref.others.front().host), printable(short_ref(name))));
+          printable(fmt::format("{} has deleted {}", is_gone ? ref.plain.host : ref.deleted_by, short_ref(name))));
+    } else if (name.starts_with(fs::kBranchRefs)) {
+      out.push_back(commits_words(repository, name, ref));
+    } else if (name.starts_with(fs::kTagRefs)) {
+      out.push_back(printable(fmt::format("{} has its own tag {}", ref.others.front().host, short_ref(name))));
+    }
   }
   for (const auto& checkout : repository.checkouts) {
     std::vector<std::string> places;
@@ -211,9 +207,9 @@ std::vector<std::string> words_for(const Repository& repository) {
     std::set<std::string> hosts;
     for (const auto& sibling : file.siblings()) hosts.insert(printable(sibling.host()));
     if (inside == "index" && !has_reason)
-      out.push_back(fmt::format("{} have staged different changes", fmt::join(hosts, " and ")));
+      out.push_back(fmt::format("the index has staged changes of {}", fmt::join(hosts, " and ")));
     if (fs::git_file_at(inside) == fs::GitFile::kDecision && inside != "HEAD")
-      out.push_back(fmt::format("{} have changed {}", fmt::join(hosts, " and "), printable(inside)));
+      out.push_back(fmt::format("{} has changes of {}", printable(inside), fmt::join(hosts, " and ")));
   }
   return out;
 }
@@ -233,6 +229,19 @@ std::vector<std::optional<std::size_t>> sides_of(const settle::File& file, const
     }
   }
   return out;
+}
+
+std::vector<Tip> ContestedRef::tips() const {
+  auto out = others;
+  if (!plain.hash.empty()) out.insert(out.begin(), plain);
+  return out;
+}
+
+Git::Words ContestedRef::own_commits(const Tip& tip, Git::Words command) const {
+  for (const auto& one : tips()) command.push_back(one.hash == tip.hash ? one.hash : '^' + one.hash);
+  if (tips().size() == 1) command.emplace_back("^HEAD");
+  command.emplace_back("--");
+  return command;
 }
 
 const settle::File* Repository::file_at(const std::string& path) const {

@@ -21,6 +21,12 @@ struct Tip {
 struct ContestedRef {
   Tip plain;  // has no hash if there is no such ref
   std::vector<Tip> others;
+  std::string deleted_by = {};  // the host that has deleted the ref, if no other one has moved it
+
+  /// Returns all that have a hash, the plain one first.
+  std::vector<Tip> tips() const;
+  /// Returns `command` with the revisions that stand for the commits which only `tip` has.
+  Git::Words own_commits(const Tip& tip, Git::Words command) const;
 };
 
 /// What one host had checked out.

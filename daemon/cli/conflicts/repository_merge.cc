@@ -8,13 +8,14 @@
 #include <set>
 
 #include "daemon/cli/common/ancestor.h"
+#include "daemon/cli/common/process.h"
 #include "daemon/cli/conflicts/file_merge.h"
 #include "daemon/cli/conflicts/index_merge.h"
 #include "daemon/cli/conflicts/siblings.h"
 #include "daemon/cli/conflicts/working_files.h"
 #include "daemon/cli/tree/open_path.h"
 #include "fs/git/layout.h"
-#include "fs/git/reflog.h"
+#include "fs/merge/siblings.h"
 #include "storage/base/whole_file.h"
 
 namespace kinfs::daemon {
@@ -120,7 +121,6 @@ class RepositoryMerge {
       : repository_(repository), options_(options) {}
 
   Result<void> run() {
-    // `git rebase --abort` would remove the other host's autostash.
     auto done = check_repository_files(repository_).and_then([this] { return merge_stash_lists(repository_, notes); });
     if (done) done = check_finished();
     auto plans = done.and_then([this] { return plan_refs(repository_, {.merges = true}, notes); });
@@ -141,11 +141,16 @@ class RepositoryMerge {
   RepositoryNotes notes;
 
  private:
-  Result<void> check_finished() const {
+  /// Fails with kCancelled if git has stopped halfway. It first keeps what an abort would drop.
+  Result<void> check_finished() {
     for (const auto& one : repository_.checkouts) {
       const auto is_own = [&](const auto& file) { return file.first.starts_with(one.folder + '/'); };
       if (one.unfinished.empty() || (repository_.refs.empty() && std::ranges::none_of(repository_.files, is_own)))
         continue;
+      auto trees = free_rebased_branch(one, notes).and_then([&] { return trees_for(one, {one.head}); });
+      if (!trees) return pass(std::move(trees));
+      auto kept = one.top.empty() ? Result<void>() : WorkingFiles(one, *trees).stash_all_edits(notes);
+      if (!kept) return kept;
       return fail(Errc::kCancelled,
                   fmt::format("git {0} has stopped halfway in {1}. Finish it, or run `git {0} --abort`, "
                               "and then run kinfs merge again",
@@ -192,6 +197,11 @@ class RepositoryMerge {
     if (done && plan.overlapping) done = begin_merge(checkout, *plan.overlapping);
     if (!done) return done;
     (void)checkout.git.run({"update-index", "-q", "--unmerged", "--refresh"});  // for speed alone
+    for (const auto& [path, blob] : wanted) {
+      if (!fs::parse_sibling_name(path.substr(path.rfind('/') + 1)) || is_there(checkout.top + '/' + path)) continue;
+      notes.left.push_back(fmt::format(
+          "git has a copy of the sibling {0}, which is merged now; remove it with: git rm {0}", pasteable(path)));
+    }
     tell_of(checkout, plan, files.paths(/*only_contested=*/true), files.overlaps());
     return {};
   }

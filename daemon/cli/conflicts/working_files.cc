@@ -174,24 +174,35 @@ std::optional<std::size_t> WorkingFiles::side_of(const std::string& path, const 
 }
 
 Result<void> WorkingFiles::stash_edits(RepositoryNotes& notes) const {
-  std::map<std::size_t, GitFiles> edits;
+  std::map<std::pair<std::size_t, std::string>, GitFiles> edits;  // by side, and by host where that is known
   for (const auto& [path, file] : files_) {
     for (std::size_t i = 0; i < file.versions.size(); ++i) {
       const auto& [name, host, blob] = file.versions[i];
       if (!blob.is_regular() || is_committed(path, file, blob)) continue;
       auto hash = checkout_.git.line({"-c", "core.safecrlf=false", "hash-object", "-w", "--path=" + path, "--", name});
       if (!hash) return pass(std::move(hash));
-      auto side = side_of(path, file, i).value_or(i % checkout_.sides.size());
-      while (edits[side].contains(path)) ++side;
-      edits[side][path] = {blob.mode, *hash};
+      auto side = side_of(path, file, i).value_or(0);
+      while (edits[{side, host}].contains(path)) ++side;
+      edits[{side, host}][path] = {blob.mode, *hash};
     }
   }
-  for (const auto& [number, files] : edits) {
-    const auto& side = checkout_.sides[number % checkout_.sides.size()];
-    if (auto done = stash_files(checkout_, side.commit, files, "uncommitted edits of " + side.host, notes); !done)
-      return done;
+  for (const auto& [key, files] : edits) {
+    const auto& commit = checkout_.sides[key.first % checkout_.sides.size()].commit;
+    const auto what = "uncommitted edits" + (key.second.empty() ? "" : " of " + key.second);
+    if (auto done = stash_files(checkout_, commit, files, what, notes); !done) return done;
   }
   return {};
+}
+
+Result<void> WorkingFiles::stash_all_edits(RepositoryNotes& notes) {
+  auto index = checkout_.git.index_at(checkout_.folder + "/index");
+  if (!index) return pass(std::move(index));
+  auto edited = checkout_.git.run({"ls-files", "--modified", "-z"});
+  if (!edited) return pass(std::move(edited));
+  for (const auto& path : split_at(*edited, '\0')) files_[path].versions = {{path, ""}};
+  if (auto found = find_files(*index); !found) return found;
+  std::erase_if(files_, [&](const auto& one) { return !one.second.contested && index->overlaps.contains(one.first); });
+  return hash_versions().and_then([&] { return stash_edits(notes); });
 }
 
 Result<WorkingFiles::Content> WorkingFiles::content_for(const std::string& path, const File& file) {

@@ -33,6 +33,8 @@ class WorkingFiles {
   Result<void> plan(const Git::Index& index);
   /// Makes a stash of each host's edits of the files in the plan, since `git merge --abort` would drop them.
   Result<void> stash_edits(RepositoryNotes& notes) const;
+  /// Does the same for all edited files, in the place of plan(). Leaves out those that git is merging.
+  Result<void> stash_all_edits(RepositoryNotes& notes);
   /// Returns those of the trees, and those of the edits.
   const GitOverlaps& overlaps() const { return overlaps_; }
   /// Returns the paths of the files that may change; with `only_contested`, of those whose siblings go.

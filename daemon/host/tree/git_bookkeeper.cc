@@ -54,12 +54,32 @@ bool is_in_any(const std::vector<Bytes>& logs, const std::string& hash) {
   return std::ranges::any_of(logs, [&](const Bytes& log) { return fs::is_in_reflog(log, hash); });
 }
 
-/// Whether a person has discarded a version of `branch` that the writer of `log` has made since the hosts parted.
-bool has_discarded(const fs::View& branch, const fs::Shown& log) {
-  const auto is_its = [&](const fs::Save& save) {
+/// Whether the writer of `log` has made one of the `saves` since the hosts parted.
+bool has_save_of(const std::vector<fs::Save>& saves, const fs::Shown& log) {
+  return std::ranges::any_of(saves, [&](const fs::Save& save) {
     return save.event.client == log.version.event.client && log.branch.hlc <= save.hlc;
-  };
-  return branch.plain() != nullptr && std::ranges::any_of(branch.plain()->facts.undone, is_its);
+  });
+}
+
+/// Whether the work that the version `log` of the log of HEAD tells of is part of `own`, which ends in the present
+/// commit. git writes a log before its ref, so the move of HEAD or of `branch` may still be on its way.
+Task<Result<bool>> is_part_of_head(GitFolder& repository, fs::View branch, fs::Shown log, Bytes text, Bytes own) {
+  const auto moves = fs::entries_since(text, own);
+  if (moves.empty()) co_return true;
+  const auto heads = repository.view("HEAD");
+  if (heads.plain() == nullptr) co_return false;
+  auto saves = heads.plain()->facts.seen;
+  saves.push_back(heads.plain()->facts.self);
+  if (std::ranges::any_of(moves, &fs::ReflogEntry::is_switch) && !has_save_of(saves, log)) co_return false;
+  const std::string fork(moves.front().from), commit(moves.back().to);
+  const bool is_discarded = branch.plain() != nullptr && has_save_of(branch.plain()->facts.undone, log);
+  if (commit == fork || is_discarded ||
+      std::ranges::count(fs::entries_since(own, text), commit, &fs::ReflogEntry::to) != 0)
+    co_return true;
+  auto is_merged = co_await is_merged_into(repository, commit, fs::last_in_reflog(own));
+  if (!is_merged || !*is_merged) co_return is_merged;
+  auto went_back = co_await is_merged_into(repository, commit, fork);
+  co_return went_back.map(std::logical_not());
 }
 
 /// Whether `tree` is that of a commit that was checked out before `head`.
@@ -223,7 +243,16 @@ Task<Result<Unit>> GitBookkeeper::settle_packed_refs(Contested& packed) {
   for (const auto& sibling : std::span(packed.names()).subspan(1)) {
     auto text = co_await packed.repository.read(sibling.entry);
     if (!text) co_return pass(std::move(text));
+    auto ancestor = co_await ancestor_of(packed, 0, &sibling - packed.names().data());
+    if (!ancestor) co_return pass(std::move(ancestor));
     const auto refs = fs::packed_refs_in(*text, "");
+    std::set<std::string_view> names;
+    for (const auto& ref : refs) names.insert(ref.name);
+    const auto is_deleted = [&](const fs::PackedRef& ref) {
+      return known.contains(ref.line) && !names.contains(ref.name);
+    };
+    if (std::ranges::any_of(fs::packed_refs_in(*ancestor, ""), is_deleted))
+      co_return must_wait("a host has deleted a ref");
     for (const auto& ref : refs) {
       if (known.contains(ref.line)) continue;
       const std::string name(ref.name), tip(ref.tip);
@@ -262,9 +291,7 @@ Task<Result<GitBookkeeper::Head>> GitBookkeeper::common_head(GitFolder& reposito
   if (own == out.logs.end()) co_return must_wait("no host has checked out the present commit");
   out.first = own - out.logs.begin();
   for (std::size_t i = 0; i < out.logs.size(); ++i) {
-    const auto commit = fs::last_in_reflog(out.logs[i]);
-    if (fs::is_in_reflog(*own, commit) || has_discarded(branch, logs.names[i])) continue;
-    auto is_merged = co_await is_merged_into(repository, commit, out.commit);
+    auto is_merged = co_await is_part_of_head(repository, branch, logs.names[i], out.logs[i], *own);
     if (!is_merged) co_return pass(std::move(is_merged));
     if (!*is_merged) co_return must_wait("the work of a host is not merged");
   }
