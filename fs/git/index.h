@@ -13,8 +13,8 @@ namespace kinfs::fs {
 
 struct GitIndex {
   struct Entry {
-    std::string path;  // empty for an entry that replaces one of the shared index
-    Bytes staged;      // its mode, hash and stage, without the file's times
+    std::string path;        // empty for an entry that replaces one of the shared index
+    Bytes staged;            // its mode, hash and stage, without the file's times
     bool is_watched = true;  // else the user has told git to pass over the file's changes
   };
   std::vector<Entry> entries;

@@ -70,7 +70,8 @@ class Units(LabTest):
                 self.commit(works, f"apart{trip}")
                 chosen = self.files(works, ".git/index")
                 self.refresh_index(looks, trip)
-            self.expect(chosen, trip)
+            wait_until(lambda: self.lab.conflicts(looks, self.folder)[0] == 0, 10, "the other index has gone")
+            self.expect(chosen, 0)
             self.commit(looks, f"next{trip}")
 
     def test_a_checkout_of_an_older_branch(self):
@@ -82,7 +83,7 @@ class Units(LabTest):
             self.git(LAPTOP, "checkout", "-q", "old")
             chosen = self.files(LAPTOP, ".git/index")
             self.refresh_index(DESKTOP, 1)
-        self.expect(chosen)
+        self.expect(chosen, 0)
         self.commit(DESKTOP, "next")
 
     def test_a_bare_repository(self):

@@ -306,7 +306,6 @@ Result<Bytes> WorkingFiles::text_of(const std::string& path, const File& file, c
 }
 
 Result<void> WorkingFiles::change(const std::string& path, const File& file, GitFiles& to_check_out) const {
-  const auto whole = checkout_.top + '/' + path;
   const auto& wanted = *file.wanted;
   const auto equal =
       std::ranges::find(file.versions, wanted.blob.hash, [](const Version& one) { return one.blob.hash; });
@@ -324,16 +323,26 @@ Result<void> WorkingFiles::change(const std::string& path, const File& file, Git
   if (wanted.text || wanted.version || now == wanted.blob) return {};
   const auto has_it = [&](const GitFiles& tree) { return blob_at(tree, path) == now; };
   if (now.hash == wanted.blob.hash && std::ranges::none_of(trees_.of_sides, has_it)) return {};  // an uncommitted chmod
-  if (!wanted.blob.is_absent()) {
-    to_check_out[path] = wanted.blob;
-    return {};
-  }
+  to_check_out[path] = wanted.blob;
+  return {};
+}
+
+Result<void> WorkingFiles::remove_absent(const GitFiles& files) const {
+  std::string names;
+  for (const auto& [path, blob] : files) names += blob.is_absent() ? "./" + path + '\0' : "";
+  if (names.empty()) return {};
   // `git rm --cached` takes a file out of git, and leaves it to its user.
-  if (checkout_.git.call({"--no-literal-pathspecs", "check-ignore", "--no-index", "-q", "--", "./" + path})) return {};
-  if (::unlink(whole.c_str()) != 0) return failure_at("remove", whole);
-  for (auto folder = std::filesystem::path(whole).parent_path();
-       folder != checkout_.top && ::rmdir(folder.c_str()) == 0;)
-    folder = folder.parent_path();
+  const auto said =
+      checkout_.git.run({"--no-literal-pathspecs", "check-ignore", "--no-index", "-z", "--stdin"}, {names});
+  const auto listed = split_at(said.value_or(""), '\0');
+  const std::set<std::string> ignored(listed.begin(), listed.end());
+  for (const auto& [path, blob] : files) {
+    if (!blob.is_absent() || ignored.contains("./" + path)) continue;
+    auto whole = std::filesystem::path(checkout_.top) / path;
+    if (::unlink(whole.c_str()) != 0) return failure_at("remove", whole);
+    for (whole = whole.parent_path(); whole != checkout_.top && ::rmdir(whole.c_str()) == 0;)
+      whole = whole.parent_path();
+  }
   return {};
 }
 
@@ -351,10 +360,11 @@ Result<void> WorkingFiles::apply() {
     if (!file.wanted) continue;
     if (auto done = change(path, file, to_check_out); !done) return done;
   }
+  if (auto removed = remove_absent(to_check_out); !removed) return removed;
   // git would remove whatever is in the way.
   std::erase_if(to_check_out, [this](const auto& one) {
     std::error_code ignored;
-    return !has_way_to(one.first) ||
+    return one.second.is_absent() || !has_way_to(one.first) ||
            is_directory(std::filesystem::symlink_status(checkout_.top + '/' + one.first, ignored));
   });
   if (to_check_out.empty()) return {};

@@ -20,8 +20,8 @@ class WorkingFiles {
   struct Trees {
     std::vector<GitFiles> of_sides;
     GitFiles fork, head;
-    GitFiles target;       // to be checked out; it has its overlaps between markers
-    GitOverlaps overlaps;  // of that merge
+    GitFiles target;                        // to be checked out; it has its overlaps between markers
+    GitOverlaps overlaps;                   // of that merge
     std::vector<GitFiles> stashed_on = {};  // if there is one side: the commits on which the latest stashes were made
   };
   /// Both must outlive this object, and the checkout must have a top.
@@ -77,6 +77,7 @@ class WorkingFiles {
   /// Whether no file or link stands in the place of a folder on the way.
   bool has_way_to(const std::string& path) const;
   Result<void> change(const std::string& path, const File& file, GitFiles& to_check_out) const;
+  Result<void> remove_absent(const GitFiles& files) const;
 
   const Checkout& checkout_;
   const Trees& trees_;
