@@ -389,7 +389,8 @@ class KilledStart(Opening):
 
     def test_a_few_times(self):
         def kill(lab):
-            self.assertTrue(kill_start(lab, "fsync", ["FORMAT"], 1))
+            if read(lab.state("host1", "data", "FORMAT")) != b"kinfs data 6\n":  # else no start writes that file
+                self.assertTrue(kill_start(lab, "fsync", ["FORMAT"], 1))
             self.assertEqual(read(lab.state("host1", "data", "FORMAT")), b"kinfs data 6\n")
             self.assertTrue(kill_start(lab, "fsync", ["db"], 1))  # the database has moved its old log into tables
             self.assertTrue(kill_start(lab, "write", self.LOGS, 2))
