@@ -141,7 +141,8 @@ Task<Result<GitCommit>> read_commit(GitFolder& repository, std::string hash) {
 }
 
 Task<Result<bool>> is_merged_into(GitFolder& repository, std::string hash, std::string tip) {
-  std::vector<std::string> met(1, std::move(tip));
+  std::vector<std::string> met;
+  met.push_back(std::move(tip));
   for (std::size_t i = 0; i < std::min(met.size(), kMostCommitsWalked) && std::ranges::count(met, hash) == 0; ++i) {
     auto commit = co_await read_commit(repository, met[i]);
     if (!commit && commit.error().code != Errc::kNotFound) co_return pass(std::move(commit));
