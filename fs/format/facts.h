@@ -64,7 +64,7 @@ struct Facts {
   bool is_blank = false;   // the file was made empty under this name, and never written to
   bool is_backup = false;  // an editor has set the file aside, or this marker says so: see is_backup_name()
   Hlc set_aside;           // when an ancestor was last set aside; 0: never
-  /// The mount on which the program that wrote these bytes still has the file open. Only watchers depend on it.
+  /// The mount on which the program that wrote these bytes still has the file open. Watchers and the history use it.
   std::optional<ClientId> writer;
   /// A restore has put this version or marker. The history keeps the one before, so that the restore can be undone.
   bool is_restored = false;
