@@ -1,14 +1,16 @@
 """Tests how conflicts in git repositories end: by themselves, by git, by `kinfs merge` and by `kinfs resolve`."""
 import glob
 import os
+from unittest import mock
 
 import lab as e2e
 from conflicts import ANNA, ATTENTION, DONE, REFUSED
 from git_siblings import GitTest
-from lab import read, wait_until
+from lab import read, wait_until, write
 
 HOME, AWAY = 1, 3
 START = "git init -q --template= -b main; seq 40 | tee a b > c; git add .; git commit -qm start"
+NEXT_SECOND = "sleep 1"  # tidy: allow sleep, entries of a reflog differ only by whole seconds
 
 
 class RepositoryTest(GitTest):
@@ -212,6 +214,20 @@ class Layouts(RepositoryTest):
         self.git("added", "add -A; git commit -qm later")
         self.assertIn("git rm a.+host1-", self.says(ATTENTION, "merge", "added"))
 
+    def test_a_failure_of_git_changes_nothing(self):
+        table = "mkdir .git/reftable; echo {} > .git/reftable/tables.list"
+        self.tell({"r": ("", commit("a"), commit("b")), "table": ("", table.format(1), table.format(2))})
+        write(self.lab.directory + "/git", """#!/bin/sh
+            case "$*" in *merge-tree*) echo No space left >&2; exit 128;; esac; PATH=${PATH#*:} exec git "$@" """)
+        os.chmod(self.lab.directory + "/git", 0o755)
+        with mock.patch.dict(os.environ, PATH=f"{self.lab.directory}:{os.environ['PATH']}"):
+            self.assertIn("No space left", self.says(REFUSED, "merge", "r"))
+        self.assertEqual(self.git("r", "status -s"), [" M a"])
+        self.says(DONE, "merge", "r")
+        self.assertEqual(self.subjects("r", "--no-merges"), ["a1", "b1", "start"])
+        for command in (["merge"], ["resolve", "--newest"]):
+            self.assertIn("cannot read the refs of a reftable", self.says(REFUSED, *command, "table/.git"))
+
     def test_git_runs_only_for_the_owner(self):
         self.tell({"r": ("", commit("a"), commit("b"))}, ANNA)
         self.assertIn("dubious ownership", self.says(REFUSED, "merge", "r"))
@@ -226,11 +242,11 @@ class Bookkeeping(RepositoryTest):
         refresh = "touch -d yesterday c; git status -s"
         self.tell({
             "pulled": (f"git clone -q . {upstream}; git remote add origin {upstream}; cd {upstream}; {commit('a')}",
-                       "git pull -q origin main", "sleep 1; git pull -q origin main"),
+                       "git pull -q origin main", f"{NEXT_SECOND}; git pull -q origin main"),
             "looked": ("", commit("a"), refresh),
             "staged": ("", "echo 1 > new; git add new", refresh),
             "stashed": ("echo old > c; git stash -q", "echo home > a; git stash -q; git stash drop -q stash@{1}",
-                        "sleep 1; echo away > b; git stash -q"),
+                        f"{NEXT_SECOND}; echo away > b; git stash -q"),
             "both-staged": ("", "echo 1 > one; git add one", "echo 2 > two; git add two"),
             "aborted": ("", "echo 1 > new; git add new; rm new; git write-tree", commit("a")),
             "switched": ("", commit("a"), "git switch -qc side")})
@@ -249,7 +265,7 @@ class Bookkeeping(RepositoryTest):
                                 ">> .git/logs/HEAD"),
                    "reset": (commit("a"), "git reset -q",
                              "echo $(git rev-parse HEAD HEAD~) 'a <a> 1 +0000\treset' >> .git/logs/HEAD"),
-                   "then": ("", "git reset -q", "sleep 1; git reset -q")})
+                   "then": ("", "git reset -q", f"{NEXT_SECOND}; git reset -q")})
         self.wait_for(["switched/.git", "reset/.git"])
         self.assertEqual(len(glob.glob(self.path(HOME, "*/.git/logs/HEAD.+*"))), 2)
 

@@ -81,9 +81,10 @@ class RefPlanner {
     const auto checkout = std::ranges::find(repository_.checkouts, name_, &Checkout::branch);
     const bool is_checked_out = checkout != repository_.checkouts.end();
     if (is_checked_out && checkout->top.empty()) return keep(other, true);  // its files would not follow
-    const auto merged = (is_checked_out ? checkout->git : git_).merge(out_.hash, other.hash);
-    if (merged && merged->overlaps.empty()) return commit_merge(merged->tree, other);
-    if (!merged || !is_checked_out || out_.overlapping) return keep(other, true);
+    auto merged = (is_checked_out ? checkout->git : git_).merge(out_.hash, other.hash);
+    if (!merged) return pass(std::move(merged));
+    if (merged->overlaps.empty()) return commit_merge(merged->tree, other);
+    if (!is_checked_out || out_.overlapping) return keep(other, true);
     auto kept = add_ref(git_, kept_name(other), other.hash);
     if (!kept) return pass(std::move(kept));
     out_.overlapping = {other.host, other.hash, *kept};

@@ -16,7 +16,7 @@ struct RepositoryChoice {
   std::string host = {};  // whose versions stay, unless it merges; empty: those with the plain names
 };
 
-/// What has been done, for the user.
+/// The report for the user.
 struct RepositoryNotes {
   std::vector<std::string> done, left;  // sentences; the user has to act on those in `left`
 };

@@ -29,7 +29,7 @@ struct ContestedRef {
   Git::Words own_commits(const Tip& tip, Git::Words command) const;
 };
 
-/// What one host had checked out.
+/// The commit that one host had checked out.
 struct Side {
   std::string host, commit;
   std::string branch = {};  // without "refs/heads/"; empty if it is not known
