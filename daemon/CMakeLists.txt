@@ -14,7 +14,7 @@ add_library(kinfs_host STATIC host/commands.cc host/host.cc host/name_feed.cc ho
             host/tree/conflict_care.cc host/tree/conflict_index.cc host/tree/local_holders.cc host/tree/tree_care.cc
             host/tree/lost_names.cc
             host/past/mass_changes.cc host/past/pressure.cc host/checkpoint.cc host/seeding.cc host/tree/row_index.cc
-            host/past/shared_blocks.cc host/past/snapshot_care.cc)
+            host/past/shared_blocks.cc host/past/snapshot_care.cc host/past/snapshot_collector.cc host/past/instants.cc)
 target_sources(kinfs_host PRIVATE base/problem.cc base/status.cc host/status/attention.cc host/status/clocks.cc
                host/status/node_status.cc host/status/unsent.cc)
 target_sources(kinfs_host PRIVATE host/past/fork_log.cc host/status/clone_report.cc)

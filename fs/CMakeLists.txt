@@ -25,7 +25,8 @@ kinfs_proto(kinfs_fs fs/format format)
 # The history, as a mount shows it below .kinfs/.
 add_library(kinfs_past STATIC past/folder.cc past/reader.cc past/requests.cc past/times.cc past/tree.cc past/views.cc
             past/records.cc past/access_check.cc past/present.cc past/forgetter.cc past/snapshots.cc
-            past/returns.cc past/rights_chain.cc past/mass_change.cc past/saves.cc)
+            past/returns.cc past/rights_chain.cc past/mass_change.cc past/saves.cc past/instant.cc
+            past/snapshot_index.cc past/snapshot_maker.cc)
 target_link_libraries(kinfs_past PUBLIC kinfs_settle)
 
 add_library(kinfs_restore STATIC restore/archive.cc
@@ -72,4 +73,4 @@ target_sources(kinfs_fs PRIVATE files/own_files.cc rows/own_rows.cc)
 target_sources(kinfs_fs PRIVATE files/file_handles.cc)
 target_sources(kinfs_fs PRIVATE mount/mount_point.cc mount/shutdown.cc)
 target_sources(kinfs_fs PRIVATE files/unread_versions.cc merge/choice.cc files/room_check.cc)
-target_sources(kinfs_fs PRIVATE mount/people.cc mount/live_ids.cc)
+target_sources(kinfs_fs PRIVATE mount/people.cc mount/live_ids.cc files/change_gate.cc)

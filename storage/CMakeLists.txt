@@ -16,7 +16,7 @@ kinfs_proto(kinfs_storage storage/model volumes)
 # The store on disk. A library of its own, so that mounts do not load RocksDB.
 add_library(kinfs_rocks_store STATIC disk/manifest_mark.cc disk/rocks_items.cc disk/rocks_options.cc
             disk/rocks_salvage.cc disk/rocks_store.cc disk/rocks_order.cc disk/block_files.cc disk/rocks_page_sums.cc
-            disk/rocks_refs.cc disk/rocks_hints.cc disk/rocks_patches.cc disk/rocks_offline.cc
+            disk/rocks_refs.cc disk/rocks_rows.cc disk/rocks_hints.cc disk/rocks_patches.cc disk/rocks_offline.cc
             disk/rocks_marks.cc disk/disk_room.cc disk/rocks_past.cc disk/rocks_purge.cc disk/raw_bytes.cc
             disk/raw_table.cc disk/raw_log.cc disk/raw_files.cc disk/row_audit.cc disk/rocks_index.cc
             disk/rocks_meta.cc disk/ballast.cc disk/rocks_guard.cc disk/rocks_descent.cc disk/rocks_shrinker.cc

@@ -57,7 +57,7 @@ ADAPTERS = {  # start of an include -> the files that may
         "store.cc", "items.cc", "items.h", "hooks.h", "options.cc", "options.h", "salvage.cc", "errors.h",
         "order.cc", "order.h", "refs.cc", "refs.h", "hints.cc", "hints.h", "patches.cc", "patches.h",
         "marks.cc", "marks.h", "past.h", "index.h", "meta.h", "guard.cc", "guard.h", "descent.h", "shrinker.h",
-        "page_sums.h", "usage.h")} | {
+        "page_sums.h", "usage.h", "rows.h")} | {
             "tests/bench/block_bench.cc", "tests/storage/disk/raw_database.cc"},
     "zmq": {"cluster/net/zmq_socket.cc"},
     "fuse": {"fs/mount/fuse_call.h"},

@@ -18,7 +18,7 @@ target_sources(kinfs_cli PRIVATE conflicts/choice.cc conflicts/conflicts.cc conf
 target_sources(kinfs_cli PRIVATE conflicts/git.cc conflicts/index_merge.cc conflicts/ref_merge.cc
                conflicts/repository.cc conflicts/repository_merge.cc conflicts/working_files.cc)
 target_sources(kinfs_cli PRIVATE history/history.cc history/restore.cc history/restore_copy.cc
-               history/restore_progress.cc history/snapshot.cc)
+               history/restore_progress.cc history/snapshot.cc history/instant.cc)
 target_sources(kinfs_cli PRIVATE import/import.cc import/import_command.cc import/import_offer.cc
                import/import_owners.cc import/import_plan.cc import/import_record.cc import/import_seed.cc
                import/import_survey.cc import/originals.cc import/pattern_check.cc)

@@ -11,9 +11,11 @@
 #include "daemon/host/past/audit.h"
 #include "daemon/host/past/fork_log.h"
 #include "daemon/host/past/handover.h"
+#include "daemon/host/past/instants.h"
 #include "daemon/host/past/return_log.h"
 #include "daemon/host/past/service.h"
 #include "daemon/host/past/snapshot_care.h"
+#include "daemon/host/past/snapshot_collector.h"
 #include "daemon/host/rows_before.h"
 #include "daemon/host/seeding.h"
 #include "daemon/host/status/clone_report.h"
@@ -131,6 +133,7 @@ void Host::add_services(const Checkpoint& last) {
   menders_ = &add<TreeCare>(*this, store_, *index_, env, config_.client, config_.name, config_.node.bug);
   copies_ = &add<CopyService>(
       CopyService::Parts{node_, store_, *damage_, *index_, *peers_, client(), env, config_.node.bug}, last.copies);
+  instants_ = &add<Instants>(store_, client(), env, Instants::hooks_for(node_), node_.hlc().value);
   if (config_.services == HostConfig::Services::kMenders) return;
   const auto compare = std::bind_front(&Host::compute, this);
   conflicts_ = &add<ConflictCare>(*this, *index_, client(), env, ancestors_from_history(*this, client(), env), compare,
@@ -143,6 +146,7 @@ void Host::add_services(const Checkpoint& last) {
   add<HistoryHandover>(*this, env, FilePaths(store_, *index_));
   add<ReturnLog>(store_, client(), env, std::bind_front(&cluster::Node::reaped_until, &node_));
   add<SnapshotCare>(*history_, store_, client(), env);
+  add<SnapshotCollector>(store_, *instants_, client(), env, SnapshotCollector::hooks_for(node_));
   guards_ = &add<WaitingRows>(node_, store_, *index_);
   add<Withheld>(*this, *index_, client(), env);
   feed_ = &add<NameFeed>(store_, env, fs::ReadingHost{node_.self(), config_.name});

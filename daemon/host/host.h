@@ -28,6 +28,7 @@ class ConflictCare;
 class CopyService;
 class DamageLog;
 class History;
+class Instants;
 class NameFeed;
 class RowIndex;
 class TreeCare;
@@ -94,13 +95,14 @@ class Host final : public NodeAccess {
   Task<Result<Bytes>> compute(Platform::Work work);
   /// Ends when all that the store has taken is on the disk. Fails as Store::sync() and compute() do.
   Task<Result<Unit>> sync();
-  /// These need start(). client() and copies() need the menders, and those after them need all services.
+  /// These need start(). client(), copies() and instants() need the menders, and the others all services.
   PeerCalls& peers() { return *peers_; }
   Client& client();
   CopyService& copies() { return *copies_; }
   const ConflictCare& conflicts() const { return *conflicts_; }
   History& history() { return *history_; }
   NameFeed& feed() { return *feed_; }
+  Instants& instants() { return *instants_; }
   UseKeeper& uses() { return *uses_; }
   const RowIndex& index() const { return *index_; }
 
@@ -161,6 +163,7 @@ class Host final : public NodeAccess {
   ConflictCare* conflicts_ = nullptr;
   NameFeed* feed_ = nullptr;
   UseKeeper* uses_ = nullptr;
+  Instants* instants_ = nullptr;
   WaitingRows* guards_ = nullptr;
   FreshAnswers fresh_answers_;
   std::unordered_map<std::uint64_t, Waiting> waiting_;  // for the node

@@ -31,6 +31,7 @@
 #include "daemon/find/peer_finder.h"
 #include "daemon/host/copies/service.h"
 #include "daemon/host/host.h"
+#include "daemon/host/past/instants.h"
 #include "daemon/host/status/backups.h"
 #include "daemon/host/tree/choice_keeper.h"
 #include "daemon/host/tree/conflict_care.h"
@@ -450,6 +451,10 @@ void Daemon::Impl::start_local_holders() {
   host->copies().count_local_folders([this]() -> Result<CopyService*> {
     if (!local && local_failure) return tl::unexpected(local_failure->first);
     return local ? &local->copies() : nullptr;
+  });
+  host->instants().include_local_folders([this]() -> Result<Instants*> {
+    if (!local && local_failure) return tl::unexpected(local_failure->first);
+    return local ? &local->instants() : nullptr;
   });
   auto& health = host->add<LocalHealth>(config, [this]() -> Result<const LocalNode*> {
     if (!local && local_failure) return tl::unexpected(local_failure->first);

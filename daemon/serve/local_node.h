@@ -48,6 +48,7 @@ class LocalNode {
   void release_memory() { store_->release_memory(); }
   void tend() { store_->tend(); }
   CopyService& copies() { return host_->copies(); }
+  Instants& instants() { return host_->instants(); }
   const Store& store() const { return *store_; }
   /// Syncs the store. Call it last, after the loop has ended.
   Result<void> close();

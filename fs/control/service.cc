@@ -85,11 +85,12 @@ Task<Result<settle::Answer>> ControlService::answer(std::uint64_t node, settle::
     co_return co_await answer_local(node, request, user);
   settle::Answer out;
   if (request.has_history()) {
-    auto history = co_await answer_history_call(*past_, node, request.history(), user);
+    auto history = co_await answer_history(node, request.history(), user);
     if (!history) co_return as_refusal(history.error());
     *out.mutable_history() = std::move(*history);
     co_return out;
   }
+  if (request.has_pauses()) co_return co_await pause(request.pauses(), user);
   if (request.has_restore()) {
     auto restoring = co_await restores_.answer(request.restore(), user);
     if (!restoring) co_return pass(std::move(restoring));
@@ -136,6 +137,23 @@ Task<Result<settle::Answer>> ControlService::answer(std::uint64_t node, settle::
     out.set_text(std::move(*text));
   }
   co_return out;
+}
+
+Task<Result<settle::History>> ControlService::answer_history(std::uint64_t node, settle::HistoryCall call,
+                                                             settle::User user) {
+  auto out = co_await answer_history_call(*past_, node, call, user);
+  if (!out || !call.has_create_snapshot()) co_return out;
+  auto made = co_await create_snapshot(*past_, files_, daemon_, call, user);
+  if (!made) co_return pass(std::move(made));
+  out->add_snapshots(pack(*made));
+  co_return out;
+}
+
+Task<Result<settle::Answer>> ControlService::pause(bool begins, settle::User user) {
+  if (!acts_as(user, mounter_uid_)) co_return fail(Errc::kAccess, "only root and the user of this mount may pause it");
+  if (const auto last = std::exchange(pause_, std::nullopt)) files_.end_pause(*last);
+  if (begins) pause_ = co_await files_.pause();
+  co_return settle::Answer();
 }
 
 Task<Result<settle::Answer>> ControlService::answer_local(std::uint64_t node, settle::Request request,

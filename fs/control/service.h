@@ -26,6 +26,8 @@ class ControlService {
         restores_(files, past, std::move(owner_words)) {}
 
   ControlChannel& channel() { return channel_; }
+  /// Sets the stored number of the user who has made the mount.
+  void set_mounter(std::uint32_t uid) { mounter_uid_ = uid; }
   /// Call it now and then.
   void tick() { restores_.tick(); }
   /// `node` is the directory that the request came through.
@@ -33,6 +35,8 @@ class ControlService {
                                       bool is_read_only);
 
  private:
+  Task<Result<settle::History>> answer_history(std::uint64_t node, settle::HistoryCall call, settle::User user);
+  Task<Result<settle::Answer>> pause(bool begins, settle::User user);
   Task<Result<settle::Answer>> answer_local(std::uint64_t node, settle::Request request, settle::User user);
   Task<Result<Unit>> decide(DirectoryId directory, settle::Decision decision, settle::User user);
   /// The merged content is that of the file `source`, which the user must be allowed to read.
@@ -47,6 +51,8 @@ class ControlService {
   const std::string volume_;
   ControlChannel channel_;
   Restores restores_;
+  std::uint32_t mounter_uid_ = 0;
+  std::optional<ChangeGate::Pause> pause_;  // that a command has asked for
   Decider decider_{shared_.client, shared_.env, shared_.rows, shared_.blocks};
 };
 

@@ -20,7 +20,7 @@ bool is_surely_allowed(const Entry& entry, const OpenFlags& flags, const Caller&
 Task<Result<Created>> Filesystem::open_found(Found there, OpenFlags flags, Caller caller) {
   Created out;
   out.found = there;
-  auto opened = co_await open(there.attr.node, flags, caller);
+  auto opened = co_await open_file(there.attr.node, flags, caller);
   if (!opened) {
     forget(there.attr.node, 1);
     co_return pass(std::move(opened));
@@ -110,6 +110,7 @@ Task<Result<Created>> Filesystem::try_create(std::uint64_t parent, std::string n
 
 Task<Result<Created>> Filesystem::create(std::uint64_t parent, std::string name, std::uint32_t mode, OpenFlags flags,
                                          Caller caller, OpenCheck may_open) {
+  const auto admitted = co_await gate_.enter();
   Entry entry;
   entry.mode = mode;
   const bool is_second_try = shared_.second_tries.has(caller.thread, name);

@@ -102,6 +102,7 @@ Task<Result<Attr>> Filesystem::getattr(std::uint64_t node, std::uint32_t thread)
 Task<Result<StoreUsage>> Filesystem::statfs() { co_return co_await shared_.client.usage(); }
 
 void Filesystem::tick() {
+  gate_.tick(shared_.env.mono_ms());
   shared_.rows.tick();
   shared_.second_tries.tick();
   locks_.tick();
@@ -190,6 +191,10 @@ bool Filesystem::edits_other_version(const OpenFile& file, const Caller& caller)
 }
 
 Task<Result<Opened>> Filesystem::open(std::uint64_t node, OpenFlags flags, Caller caller) {
+  return flags.truncate ? gate_.admit(open_file(node, flags, caller)) : open_file(node, flags, caller);
+}
+
+Task<Result<Opened>> Filesystem::open_file(std::uint64_t node, OpenFlags flags, Caller caller) {
   follower_.use();
   const auto* inode = shared_.inodes.find(node);
   if (inode != nullptr && inode->bound && inode->name == inode->at.name && unread_.opens(inode->at, flags, caller)) {
@@ -255,6 +260,7 @@ bool Filesystem::is_replacing(const Handle& handle) {
 
 Task<Result<std::size_t>> Filesystem::write(std::uint64_t handle, std::uint64_t offset, Bytes data, bool append,
                                             Caller caller) {
+  const auto admitted = co_await gate_.enter();
   auto found = file_of_handle(handle);
   if (!found) co_return pass(std::move(found));
   const FilePtr file = *found;
@@ -342,6 +348,7 @@ void Filesystem::clear_set_id(OpenFile& file, const Caller& caller) {
 }
 
 Task<Result<Unit>> Filesystem::allocate(std::uint64_t handle, Allocation range, Caller caller) {
+  const auto admitted = co_await gate_.enter();
   auto found = file_of_handle(handle);
   if (!found) co_return pass(std::move(found));
   const FilePtr file = *found;
@@ -395,6 +402,7 @@ Task<Result<Unit>> Filesystem::change_file(FilePtr file, Change change, std::uin
 }
 
 Task<Result<Attr>> Filesystem::setattr(std::uint64_t node, Change change, std::uint64_t handle, Caller caller) {
+  const auto admitted = co_await gate_.enter();
   if (auto* inode = shared_.inodes.find(node); inode != nullptr && inode->directory()) {
     co_return co_await attributes_.change_directory(DirectoryId(inode->id), node, change);
   }
@@ -521,6 +529,7 @@ void Filesystem::release(std::uint64_t handle) {
 }
 
 Task<Result<Found>> Filesystem::mkdir(std::uint64_t parent, std::string name, std::uint32_t mode, Caller caller) {
+  const auto admitted = co_await gate_.enter();
   Entry entry;
   entry.type = FileType::kDirectory;
   entry.mode = mode;
@@ -529,6 +538,7 @@ Task<Result<Found>> Filesystem::mkdir(std::uint64_t parent, std::string name, st
 
 Task<Result<Found>> Filesystem::mknod(std::uint64_t parent, std::string name, FileType type, std::uint32_t mode,
                                       Caller caller, std::uint64_t device) {
+  const auto admitted = co_await gate_.enter();
   Entry entry;
   if (type == FileType::kCharacterDevice || type == FileType::kBlockDevice) {
     entry.device = device;
@@ -539,6 +549,7 @@ Task<Result<Found>> Filesystem::mknod(std::uint64_t parent, std::string name, Fi
 }
 
 Task<Result<Found>> Filesystem::symlink(std::uint64_t parent, std::string name, std::string target, Caller caller) {
+  const auto admitted = co_await gate_.enter();
   if (target.size() > kInlineBytes) co_return fail(Errc::kNameTooLong, "the target of a symbolic link is too long");
   Entry entry;
   entry.type = FileType::kSymlink;
@@ -549,6 +560,7 @@ Task<Result<Found>> Filesystem::symlink(std::uint64_t parent, std::string name, 
 }
 
 Task<Result<Found>> Filesystem::link(std::uint64_t node, std::uint64_t parent, std::string name, Caller caller) {
+  const auto admitted = co_await gate_.enter();
   auto directory = shared_.directory_of(parent);
   if (!directory) co_return pass(std::move(directory));
   RowId to{*directory, std::move(name)};
@@ -559,6 +571,7 @@ Task<Result<Found>> Filesystem::link(std::uint64_t node, std::uint64_t parent, s
 }
 
 Task<Result<Unit>> Filesystem::unlink(std::uint64_t parent, std::string name, Caller caller) {
+  const auto admitted = co_await gate_.enter();
   auto directory = shared_.directory_of(parent);
   if (!directory) co_return pass(std::move(directory));
   const RowId at{*directory, std::move(name)};
@@ -568,6 +581,7 @@ Task<Result<Unit>> Filesystem::unlink(std::uint64_t parent, std::string name, Ca
 }
 
 Task<Result<Unit>> Filesystem::rmdir(std::uint64_t parent, std::string name) {
+  const auto admitted = co_await gate_.enter();
   auto directory = shared_.directory_of(parent);
   if (!directory) co_return pass(std::move(directory));
   co_return co_await names_.remove(*directory, std::move(name), /*is_directory=*/true);
@@ -575,6 +589,7 @@ Task<Result<Unit>> Filesystem::rmdir(std::uint64_t parent, std::string name) {
 
 Task<Result<Unit>> Filesystem::rename(std::uint64_t from, std::string name, std::uint64_t to, std::string new_name,
                                       RenameFlags flags, Caller caller) {
+  const auto admitted = co_await gate_.enter();
   auto from_directory = shared_.directory_of(from);
   if (!from_directory) co_return pass(std::move(from_directory));
   auto to_directory = shared_.directory_of(to);
@@ -608,6 +623,15 @@ Task<Result<Unit>> Filesystem::publish_all() {
   const Moment any_time{std::numeric_limits<std::int64_t>::max()};
   co_await links_.settle(any_time);
   co_return co_await publisher_.publish_all();
+}
+
+Task<ChangeGate::Pause> Filesystem::pause() {
+  (void)co_await publish_all();  // leaves less to do while programs wait
+  const auto out = gate_.close(shared_.env.mono_ms());
+  co_await gate_.await_calls();
+  spawn(publish_all(), [admitted = gate_.pass()](const Result<Unit>&) {});
+  co_await gate_.await_calls();
+  co_return out;
 }
 
 }  // namespace kinfs::fs

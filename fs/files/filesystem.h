@@ -14,6 +14,8 @@
 //   own_files                         files that each host has for itself
 //   unread_versions                   versions that a save by removal would destroy
 //   room_check                        refuses writes that a full disk could not keep
+//   change_gate                       holds changes back while an instant is taken
+//   forwarding_client                 the base of clients that change some calls of another one
 //   reviver                           the puts of a restore
 //
 // Invariants:
@@ -40,6 +42,7 @@
 #include "fs/files/attributes.h"
 #include "fs/files/block_holder.h"
 #include "fs/files/calls.h"
+#include "fs/files/change_gate.h"
 #include "fs/files/file_handles.h"
 #include "fs/files/file_loader.h"
 #include "fs/files/follower.h"
@@ -175,6 +178,11 @@ class Filesystem {
   void shrink_caches();
   /// See Publisher::publish_all.
   Task<Result<Unit>> publish_all();
+  /// Makes the calls that change anything wait, lets those under way end, and publishes all files. The rows then are a
+  /// state that the programs have passed through, until end_pause() gets the result. The times of ChangeGate bound
+  /// that: a file that cannot be published in time stays as a power cut would leave it.
+  Task<ChangeGate::Pause> pause();
+  void end_pause(ChangeGate::Pause pause) { gate_.open(pause); }
   /// Bytes of all files that are written and not sent; about kMaxWrittenBytes at most.
   std::size_t written_bytes() const { return shared_.written_bytes; }
   /// Names of files that have unpublished changes, for the log.
@@ -189,6 +197,8 @@ class Filesystem {
 
  private:
   friend class Stage;  // shows the replayer nodes that no name leads to any more
+  /// open(), for a caller that has passed the gate.
+  Task<Result<Opened>> open_file(std::uint64_t node, OpenFlags flags, Caller caller);
   // create_calls.cc
   Task<Result<Created>> open_found(Found there, OpenFlags flags, Caller caller);
   Task<Result<Created>> open_existing(std::string name, Located located, OpenFlags flags, Caller caller,
@@ -232,6 +242,7 @@ class Filesystem {
                                             bool append, Caller caller);
   Task<Result<Unit>> change_file(FilePtr file, Change change, std::uint64_t handle, Caller caller);
 
+  ChangeGate gate_;
   Shared shared_;
   RowSync row_sync_{shared_.rows};
   OpenFiles files_{shared_};

@@ -10,15 +10,15 @@
 #include <functional>
 #include <utility>
 
-#include "client/client.h"
+#include "fs/files/forwarding_client.h"
 
 namespace kinfs::fs {
 
-class RoutingClient final : public Client {
+class RoutingClient final : public ForwardingClient {
  public:
   /// `inner` must live for as long as calls are made. `is_elsewhere` says whether it uses another host's daemon now.
   RoutingClient(Client& inner, std::function<bool()> is_elsewhere)
-      : inner_(inner), is_elsewhere_(std::move(is_elsewhere)) {}
+      : ForwardingClient(inner), is_elsewhere_(std::move(is_elsewhere)) {}
 
   Task<Result<GetResult>> get(VolumeId volume, Bytes partition_key, Bytes sort_key) override;
   /// Leaves out the row of the holders.
@@ -27,11 +27,9 @@ class RoutingClient final : public Client {
   /// has rows of both volumes is not atomic, so it may only sync: it fails in the same way if it adds a version.
   Task<Result<PutResult>> put(VolumeId volume, Bytes partition_key, std::vector<RowPut> rows,
                               PutOptions options) override;
-  bool may_put_ahead() override { return inner_.may_put_ahead(); }
   /// Takes only the rows of shared folders.
   std::optional<PutResult> put_ahead(VolumeId volume, const Bytes& partition_key, std::vector<RowPut>& rows,
                                      const std::vector<const Row*>& known) override;
-  Task<Result<Unit>> flush() override { return inner_.flush(); }
   Task<Result<Unit>> put_block(BlockKey key, SharedBytes bytes, PutOptions options) override;
   Task<Result<Unit>> put_new_block(NewBlock block, PutOptions options) override;
   Task<Result<bool>> sync_blocks(BlockSet blocks) override;
@@ -39,17 +37,7 @@ class RoutingClient final : public Client {
   Task<Result<BlockPart>> get_range(BlockKey key, BlockRange range) override;
   Task<Result<LockResult>> lock(Bytes partition_key, LockCall call) override;
   Task<Result<std::uint32_t>> hold_trees(VolumeId volume, std::vector<BlockTree> trees) override;
-  Task<Result<StoreUsage>> usage() override { return inner_.usage(); }
-  void note_uses(const Bytes& notes) override { inner_.note_uses(notes); }
   Task<Result<Changes>> changes(std::uint64_t after, bool wants_lease) override;
-
-  bool roams() const override { return inner_.roams(); }
-  NodeId host_id() const override { return inner_.host_id(); }
-  std::uint64_t detours() const override { return inner_.detours(); }
-  std::uint64_t connections() const override { return inner_.connections(); }
-  EventId next_event() override { return inner_.next_event(); }
-  Hlc next_hlc() override { return inner_.next_hlc(); }
-  const std::string& host() const override { return inner_.host(); }
 
  private:
   Task<Result<GetResult>> get_top(VolumeId volume, Bytes partition_key);
@@ -57,7 +45,6 @@ class RoutingClient final : public Client {
   Task<Result<PutResult>> put_in_both(VolumeId volume, Bytes partition_key, std::vector<RowPut> rows,
                                       PutOptions options);
 
-  Client& inner_;
   const std::function<bool()> is_elsewhere_;
 };
 

@@ -54,6 +54,7 @@
 #include "fs/mount/replay_gate.h"
 #include "fs/mount/shutdown.h"
 #include "fs/mount/system_env.h"
+#include "fs/past/instant.h"
 #include "fs/past/tree.h"
 #include "fs/watch/relay.h"
 #include "storage/base/heap.h"
@@ -184,6 +185,7 @@ struct Mount {
   std::optional<LiveIds> ids;
   std::mutex strand;
   std::unique_ptr<cluster::SocketClient> client;
+  std::optional<InstantClient> instant;
   std::optional<RoutingClient> routes;
   MountEnv env;
   std::unique_ptr<DirectoryLog> directories;
@@ -240,6 +242,7 @@ void run_timer(Mount& mount, const sigset_t& signals) {
       const std::lock_guard lock(mount.strand);
       mount.filesystem->tick();
       mount.past->reader().tick();
+      if (mount.instant) mount.instant->tick(mount.env.mono_ms());
       if (mount.control) mount.control->tick();
       stale = mount.filesystem->take_stale();
       given_up = mount.filesystem->take_given_up();
@@ -343,6 +346,7 @@ Result<std::unique_ptr<FuseServer>> connect_kernel(const Options& options, Mount
   };
   fuse.control = &mount.control.emplace(*mount.filesystem, &*mount.past, std::bind_front(ask_own_daemon, &mount),
                                         options.volume, owner_words);
+  mount.control->set_mounter(mount.ids->now().users().stored(::geteuid()));
   mount.directories = std::make_unique<DirectoryLog>(shift.directories);
   std::map<std::uint64_t, Bytes> locks;
   const bool continues = shift.connection >= 0;
@@ -377,7 +381,7 @@ std::optional<Refusal> begin(const Options& options, Mount& mount, const Shift& 
   // Programs wait, also for the history. Commands such as `kinfs status` report the stall instead.
   how.waits_for_disk = [](const cluster::Request& request) {
     const auto* admin = std::get_if<cluster::AdminRequest>(&request);
-    return admin == nullptr || admin->command == kPastCommand;
+    return admin == nullptr || admin->command == kPastCommand || admin->command == kInstantCommand;
   };
   auto client = cluster::SocketClient::connect(how, mount.strand);
   if (!client) {
@@ -389,13 +393,16 @@ std::optional<Refusal> begin(const Options& options, Mount& mount, const Shift& 
                                client.error().text)};
   }
   mount.client = std::move(*client);
-  if (!options.writes_through) mount.client->want_queue();
+  if (!options.writes_through && !options.instant) mount.client->want_queue();
   if (shift.connection < 0) {
     const auto met = cluster::wait_for(mount.strand, mount.client->admin(cluster::kReadyCommand, {}));
     if (!met && met.error().code == Errc::kFormat) return Refusal{kRefused, met.error().text};
     if (auto refusal = find_volume(options.volume, *mount.client, mount.strand)) return refusal;
   }
-  mount.routes.emplace(*mount.client, [inner = mount.client.get()] { return inner->is_elsewhere(); });
+  Client* rows = mount.client.get();
+  if (options.instant)
+    rows = &mount.instant.emplace(*rows, Instant(std::bind_front(ask_own_daemon, &mount), *options.instant));
+  mount.routes.emplace(*rows, [inner = mount.client.get()] { return inner->is_elsewhere(); });
   mount.env.client = mount.client.get();
   mount.filesystem = std::make_unique<Filesystem>(*mount.routes, mount.env, kVolumeHome);
   const auto uid = mount.ids->now().users().stored(::geteuid()), gid = mount.ids->now().groups().stored(::getegid());
@@ -403,8 +410,7 @@ std::optional<Refusal> begin(const Options& options, Mount& mount, const Shift& 
   const auto ask_past = [daemon = mount.client.get()](Bytes question) {
     return daemon->admin(kPastCommand, {std::move(question)});
   };
-  mount.past.emplace(*mount.client, mount.env, mount.filesystem->shared().rows, ask_past, uid, gid,
-                     mount.env.mono_us());
+  mount.past.emplace(*rows, mount.env, mount.filesystem->shared().rows, ask_past, uid, gid, mount.env.mono_us());
   mount.filesystem->shared().inodes.set_top(top_of(options.volume));
   mount.past->views().set_top(top_of(options.volume));
   const auto has = [&](const char* option) {

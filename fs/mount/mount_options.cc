@@ -21,6 +21,7 @@ constexpr const char* kUsageText =
     "  host=NAME     by which siblings name this host (the host's name)\n"
     "  client=HEX    identity of this mount, up to 16 hexadecimal digits (a new one at each start)\n"
     "  host_id=HEX   show the own folders and files of the host with this id; for kinfs new-key\n"
+    "  instant=HEX   show that instant of the daemon, read-only; for kinfs backup\n"
     "  pidfile=FILE  gets the number of the process that serves\n"
     "  log=FILE      (the system's log; with -f: standard error)\n"
     "  wait=SECONDS  for a kinfsd that is not there yet (30 for mount(8) and fstab, else 0)\n"
@@ -60,14 +61,15 @@ std::optional<Refusal> take_option(const std::string& word, Options& out) {
     *target = value;
     return std::nullopt;
   }
-  if (one_of(name, {"client", "host_id"})) {
+  if (one_of(name, {"client", "host_id", "instant"})) {
     std::uint64_t number = 0;
     const auto* end = value.data() + value.size();
     const auto parsed = std::from_chars(value.data(), end, number, 16);
     if (!has_value || parsed.ec != std::errc() || parsed.ptr != end) {
       return Refusal{kUsage, fmt::format("{}={}: up to 16 hexadecimal digits are expected", name, value)};
     }
-    (name == "client" ? out.client : out.host_id) = number;
+    (name == "client" ? out.client : name == "host_id" ? out.host_id : out.instant) = number;
+    if (name == "instant") out.kernel.emplace_back("ro");
     return std::nullopt;
   }
   if (IdMap::is_option(name)) {

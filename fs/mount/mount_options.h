@@ -23,7 +23,7 @@ struct Options {
   std::string host;
   std::string pidfile;
   std::string log;
-  std::optional<std::uint64_t> client, host_id;
+  std::optional<std::uint64_t> client, host_id, instant;
   std::vector<std::string> kernel;
   IdMap ids;
   Watching watching = Watching::kAuto;

@@ -12,7 +12,7 @@ namespace kinfs::fs {
 namespace {
 
 constexpr std::size_t kRunsPerOrder = 500;
-constexpr std::size_t kMostSnapshotTagBytes = 8000;
+constexpr std::size_t kMostPoolMarks = 250;
 
 bool is_swap_name(const std::string& file, const std::string& name) {
   return name.find(file) <= 1 && swap_names(file).contains(name);
@@ -46,24 +46,16 @@ class Forgetter {
     }
     auto done = co_await follow_moves();
     if (!done) co_return done;
-    auto snapshots = co_await reader_.snapshots().list(top_);
+    std::vector<Snapshot> removed;  // their rows stay while their host is offline
+    auto snapshots = co_await reader_.snapshots().list(top_, &removed);
     if (!snapshots) co_return pass(std::move(snapshots));
-    Bytes tags;
-    for (const auto& one : *snapshots) {
-      Result<bool> is_here = false;
-      if (one.is_whole) is_here = co_await reader_.snapshots().has_arrived(one, Snapshots::Parts::kRows);
-      // Without its tag, the daemons apply the orders to the rows that come later.
-      if (!is_here.value_or(false)) {
-        partial_.insert(one.name);
-      } else if (tags.size() < kMostSnapshotTagBytes) {
-        tags += snapshot_tag(one.key);
-      }
-    }
+    const auto marks = co_await mark_pools(*snapshots);
     for (const auto& [layer, runs] : runs_) order_runs(layer.first, runs);
-    for (auto& order : orders_) order.snapshots = tags;
+    for (auto& order : orders_) order.pools = marks;
     auto obstacles = co_await reader_.forget(std::move(orders_));
     if (!obstacles) co_return pass(std::move(obstacles));
     for (const auto& one : *obstacles) answer_->add_purge_obstacles(one);
+    snapshots->insert(snapshots->end(), removed.begin(), removed.end());
     done = co_await forget_in_snapshots(*snapshots, std::move(path));
     answer_->set_forgotten(forgotten_.size());
     for (const auto& name : partial_) answer_->add_partial_snapshots(name);
@@ -72,6 +64,25 @@ class Forgetter {
 
  private:
   using Runs = std::map<std::uint64_t, RunPart>;
+
+  /// Returns the marks for the records that this command can read. Daemons apply the orders to those that come later.
+  Task<std::vector<PoolMark>> mark_pools(const std::vector<Snapshot>& all) {
+    std::map<Bytes, std::map<std::uint64_t, bool>> pools;  // by serial: whether that snapshot has arrived
+    Snapshots::Found found;
+    for (const auto& one : all) {
+      Result<bool> is_here = false;
+      if (one.is_whole) is_here = co_await reader_.snapshots().has_arrived(one, Snapshots::Parts::kRows, &found);
+      if (!is_here.value_or(false)) partial_.insert(one.name);
+      pools[pool_of(one.key)].try_emplace(one.serial, true).first->second &= is_here.value_or(false);
+    }
+    std::vector<PoolMark> out;
+    for (const auto& [pool, serials] : pools) {
+      const auto end = std::ranges::find_if(serials, [](const auto& one) { return !one.second; });
+      if (end != serials.begin() && out.size() < kMostPoolMarks)
+        out.push_back({snapshot_tag(pool), std::prev(end)->first});
+    }
+    co_return out;
+  }
 
   /// Whether an own folder of this host hides the shared name of a row. The user has not seen those files, and so
   /// cannot mean them. `folder` is the present one.
@@ -171,57 +182,80 @@ class Forgetter {
     }
   }
 
-  /// Adds the rows at and below `path` in one snapshot to `out`. A place without a name stands for a whole directory.
-  Task<Result<Unit>> find_in_snapshot(const Snapshot& snapshot, std::vector<std::string> path,
-                                      std::set<NamePlace>* out) {
+  /// The records of one pool that some snapshot has at or below the path. Others may have the same directories under
+  /// another path, with further records.
+  using Records = std::set<std::pair<NamePlace, EventId>>;
+  struct Finds {
+    Records records;
+    SeenMembers seen;
+  };
+
+  /// Notes what must stay in a directory that take() has not been in: it may have another path by now.
+  Task<Result<Unit>> look_at_present(DirectoryId id, FolderPtr then) {
+    if (places_.contains({id, ""})) co_return Unit{};
+    auto present = co_await reader_.folder(id, 0);
+    if (!present) co_return pass(std::move(present));
+    for (const auto& [name, versions] : then->rows()) {
+      spares(id, **present, name);
+      for (const auto& [event, record] : (*present)->versions(name)) {
+        if (record.fate == Fate::kLive) live_events_.insert(event);
+      }
+    }
+    co_return Unit{};
+  }
+
+  /// Adds the rows of one snapshot to `out`. It reads only the records that the earlier ones lacked.
+  Task<Result<Unit>> find_in_snapshot(const Snapshot& snapshot, std::vector<std::string> path, Finds* out) {
+    if (!out->seen.add_root(snapshot.root)) co_return Unit{};
     for (std::vector<std::pair<DirectoryId, std::size_t>> left(1, {top_, 0}); !left.empty();) {
       const auto id = left.back().first;
       const auto depth = left.back().second;
       left.pop_back();
       const auto only = depth < path.size() ? path[depth] : "";
-      auto folder = co_await reader_.snapshots().folder(snapshot.key, id);
+      const Snapshots::Filter is_wanted = [&](const SnapshotMember& member) {
+        const std::string name(member.name());
+        if (name.empty() || (depth + 1 == path.size() && is_swap_name(only, name))) return true;
+        // The names on the path are read each time: the rights of their folders differ from one snapshot to the next.
+        return only.empty() ? out->seen.add(member) : name == only;
+      };
+      auto folder = co_await reader_.snapshots().part(snapshot.key, id, is_wanted);
       if (!folder && folder.error().code == Errc::kUnavailable) {
-        partial_.insert(snapshot.name);
+        if (!snapshot.name.empty()) partial_.insert(snapshot.name);  // else it is removed, and so are its rows
+        out->seen = {};
         continue;
       }
       if (!folder) co_return pass(std::move(folder));
       const auto rights = (*folder)->rights_at(kNeverNs);
       if (!only.empty() && rights.is_known && !Permission(viewer_, id, rights.attributes).allows(X_OK)) continue;
-      if (depth + 1 >= path.size() && !out->emplace(id, only).second) continue;
-      if (!places_.contains({id, ""})) {  // take() has not been here: the folder may have another path by now
-        auto present = co_await reader_.folder(id, 0);
-        if (!present) co_return pass(std::move(present));
-        for (const auto& [name, versions] : (*folder)->rows()) {
-          if (only.empty() || name == only) spares(id, **present, name);
-        }
-      }
+      auto looked = co_await look_at_present(id, *folder);
+      if (!looked) co_return looked;
       for (const auto& [name, versions] : (*folder)->rows()) {
-        if (depth + 1 == path.size() && is_swap_name(only, name)) out->emplace(id, name);
+        for (const auto& [event, record] : versions) {
+          if (depth + 1 >= path.size()) out->records.emplace(NamePlace(id, name), event);
+        }
         if (name.empty() || (!only.empty() && name != only) || spared_.contains({id, name})) continue;
         for (const auto& one : (*folder)->names_at(name, kNeverNs)) {
-          const auto& entry = one.shown.entry;
-          if (entry.body || entry.type == FileType::kDirectory)
-            left.emplace_back(entry.body.value_or(entry.directory_id), depth + 1);
+          if (const auto below = directory_below(*one.record)) left.emplace_back(*below, depth + 1);
         }
       }
     }
     co_return Unit{};
   }
 
-  bool goes_from_snapshot(const std::set<NamePlace>& found, const DirectoryId& directory, PastVersion record) {
+  bool goes_from_snapshot(const Records& found, const DirectoryId& directory, PastVersion record) {
     if (spared_.contains({directory, record.name})) return false;
-    const auto is_in = [&](const auto& all) {
-      return all.contains({directory, ""}) || all.contains({directory, record.name});
-    };
+    const bool is_at_path = found.contains({{directory, record.name}, record.version.event}) ||
+                            places_.contains({directory, ""}) || places_.contains({directory, record.name});
     const auto facts = facts_of(record.version);
     const auto is_earlier = [&](const EventId& identity) {
       const auto [first, end] = moved_away_.equal_range(identity);
       return identities_.contains(identity) &&
              std::none_of(first, end, [&](const auto& one) { return facts.has_seen(one.second); });
     };
-    if (!is_in(found) && !is_in(places_) && std::ranges::none_of(facts.identity, is_earlier) &&
+    if (!is_at_path && std::ranges::none_of(facts.identity, is_earlier) &&
         !moved_contents_.contains({{directory, record.name}, digest_of(record)}))
       return false;
+    if (live_events_.contains(record.version.event)) return false;  // later snapshots share its record
     if (live_contents_.contains(digest_of(record)) || !record.drop_content()) return false;
     if (!acts_as(viewer_, record.uid)) {
       answer_->set_has_others(true);
@@ -232,14 +266,17 @@ class Forgetter {
   }
 
   Task<Result<Unit>> forget_in_snapshots(const std::vector<Snapshot>& all, std::optional<std::string> path) {
+    std::map<Bytes, Finds> pools;
     for (const auto& snapshot : all) {
-      std::set<NamePlace> found;
-      if (path) {
-        auto walked = co_await find_in_snapshot(snapshot, names_in_path(*path), &found);
-        if (!walked) co_return walked;
-      }
-      const Snapshots::Choice is_meant = std::bind_front(&Forgetter::goes_from_snapshot, this, std::move(found));
-      auto done = co_await reader_.snapshots().forget(snapshot.key, is_meant, std::nullopt);
+      auto& found = pools[pool_of(snapshot.key)];
+      if (!path) continue;
+      auto walked = co_await find_in_snapshot(snapshot, names_in_path(*path), &found);
+      if (!walked) co_return walked;
+    }
+    for (auto& [pool, found] : pools) {
+      const Snapshots::Choice is_meant =
+          std::bind_front(&Forgetter::goes_from_snapshot, this, std::move(found.records));
+      auto done = co_await reader_.snapshots().forget(pool, is_meant, std::nullopt);
       if (!done) co_return pass(std::move(done));
     }
     co_return Unit{};
@@ -315,7 +352,7 @@ class Forgetter {
   std::multimap<EventId, Save> moved_away_;                   // by identity
   std::map<std::uint64_t, std::uint64_t> first_live_;  // a sequence for each RunPart::run
   std::set<NamePlace> places_, spared_;
-  std::set<EventId> forgotten_, identities_;
+  std::set<EventId> forgotten_, identities_, live_events_;
   std::set<Digest256> live_contents_;
   std::set<std::string> partial_;  // the names of snapshots
 };

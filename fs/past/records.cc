@@ -73,10 +73,12 @@ bool Forgetting::covers(const PastVersion& version, const RunPart& own) const {
   return until_ns != 0 && from_ns <= time_ns && time_ns <= until_ns;
 }
 
-Bytes snapshot_tag(ByteView snapshot) { return Bytes(bytes_view(md5(snapshot)).substr(0, 8)); }
+Bytes snapshot_tag(ByteView pool) { return Bytes(bytes_view(md5(pool)).substr(0, 8)); }
 
-bool Forgetting::has_missed(ByteView snapshot) const {
-  return !runs.empty() && snapshots.find(snapshot_tag(snapshot)) == Bytes::npos;
+bool Forgetting::has_missed(ByteView pool, std::uint64_t serial) const {
+  const auto tag = snapshot_tag(pool);
+  const auto has_record = [&](const PoolMark& mark) { return mark.tag == tag && serial <= mark.serial; };
+  return !runs.empty() && snapshots.find(tag) == Bytes::npos && std::ranges::none_of(pools, has_record);
 }
 
 std::optional<Save> common_save(const Facts& one, const Facts& other) {

@@ -72,7 +72,7 @@ struct PastVersion {
   std::uint32_t uid = 0;
   PartitionStat stat;       // of the directory just before, if the end of this version changed a name
   NamePlace from;           // of a trace. Else where the file went, or the last name of a removed body
-  std::uint64_t stamp = 0;  // tells the records of one host apart
+  std::uint64_t stamp = 0;  // tells the records of one host apart; in a pool: the Snapshot::serial that put it
   bool is_abridged = false;
   std::string keeper;  // the host that has the record; not stored
   /// The file has ended with rights or at a place that this host has not seen.
@@ -85,7 +85,7 @@ struct PastVersion {
   Bytes names;               // if the row had siblings just before: an encoded Marker that gives each its name of then
   bool is_text = false;      // the content that was abridged has no zero byte
   std::int64_t from_ns = 0;  // when the version came: see PastFolder::label(); not stored
-  Bytes snapshot;            // the partition key, if the record is of a snapshot; not stored
+  Bytes snapshot;            // Snapshot::key, if the record is of a snapshot; not stored
   std::vector<FormerStamp> former_stamps;
   /// If the keeper has the record from another host: the keeper's last stamp at that moment.
   std::uint64_t adopted_at = 0;
@@ -120,6 +120,14 @@ struct RunPart {
   static auto fields(auto& v) { return std::tie(v.run, v.first, v.last); }
 };
 
+/// Stands for the records that the snapshots of one pool have put, up to the one with `serial` (snapshots.h).
+struct PoolMark {
+  Bytes tag;  // see snapshot_tag()
+  std::uint64_t serial = 0;
+  bool operator==(const PoolMark&) const = default;
+  static auto fields(auto& v) { return std::tie(v.tag, v.serial); }
+};
+
 /// An order to all hosts to keep certain versions out of their history.
 struct Forgetting {
   NamePlace place;  // without a name: all rows of the directory, but its own
@@ -131,22 +139,23 @@ struct Forgetting {
   bool goes_by_end = false;
   /// Also these versions, whenever they go: a host that is away may still show one. Sorted by run.
   std::vector<RunPart> runs;
-  /// The snapshot_tag() of each snapshot that the command deals with itself. Daemons apply `runs` to all others.
-  Bytes snapshots;
+  Bytes snapshots;  // in old data: the tags of `pools`, one after the other
+  /// The records of snapshots that the command deals with itself. Daemons apply `runs` to all others.
+  std::vector<PoolMark> pools;
   static constexpr int kFirstFields = 6;
 
   /// `version` lies in the directory of `place`, and `own` is its part.
   bool covers(const PastVersion& version, const RunPart& own) const;
-  /// Whether daemons must apply the order to the snapshot with this partition key.
-  bool has_missed(ByteView snapshot) const;
+  /// Whether daemons must apply the order to the records that the snapshot with `serial` has put into `pool`.
+  bool has_missed(ByteView pool, std::uint64_t serial) const;
   bool operator==(const Forgetting&) const = default;
   static auto fields(auto& v) {
     return std::tie(v.place.first, v.place.second, v.from_ns, v.until_ns, v.of_any_owner, v.uid, v.goes_by_end, v.runs,
-                    v.snapshots);
+                    v.snapshots, v.pools);
   }
 };
-/// Returns eight bytes that stand for the partition key of a snapshot.
-Bytes snapshot_tag(ByteView snapshot);
+/// Returns eight bytes that stand for the partition key of a pool.
+Bytes snapshot_tag(ByteView pool);
 /// Each sort key below this partition key of volume home is a packed Forgetting.
 inline constexpr const char* kForgottenPartition = "forgotten";
 

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "fs/past/forgetter.h"
+#include "fs/past/snapshot_maker.h"
 #include "fs/past/times.h"
 
 namespace kinfs::fs {
@@ -36,19 +37,6 @@ Task<Result<Way>> way_to(PastTree& tree, const std::string& path, const Viewer& 
   }
   const auto may = co_await may_walk(tree, out, viewer, wanted);
   co_return may.map([&out](bool is_allowed) { return is_allowed ? std::move(out) : Way(); });
-}
-
-Task<Result<Snapshot>> create_snapshot(PastTree& tree, const settle::HistoryCall& call, const Viewer& viewer) {
-  Snapshot out{.name = call.create_snapshot(), .uid = viewer.uid()};
-  if (auto good = check_snapshot_name(out.name); !good) co_return pass(std::move(good));
-  auto same = co_await tree.reader().snapshots().find(tree.views().top_directory(), out.name);
-  if (same) co_return fail(Errc::kExists, "a snapshot has that name; choose another one, or remove it first");
-  if (same.error().code != Errc::kNotFound) co_return same;
-  auto way = co_await way_to(tree, call.path(), viewer, R_OK | W_OK);
-  if (!way) co_return pass(std::move(way));
-  if (way->empty()) co_return fail(Errc::kAccess, "that is no shared folder, or you may not read and change it");
-  out.way = std::move(*way);
-  co_return co_await tree.reader().snapshots().create(std::move(out), viewer);
 }
 
 /// Gives each folder on `way` that was renamed within its parent the new name, if the user may list that parent. A
@@ -102,10 +90,6 @@ Task<bool> do_all_hosts_answer(PastReader& reader) {
 Task<Result<Unit>> answer_snapshots(PastTree& tree, const settle::HistoryCall& call, const Viewer& viewer,
                                     settle::History* out) {
   auto& snapshots = tree.reader().snapshots();
-  if (call.has_create_snapshot()) {
-    const auto made = co_await create_snapshot(tree, call, viewer);
-    co_return made.map([out](const Snapshot& one) { return out->add_snapshots(pack(one)), Unit{}; });
-  }
   if (call.has_remove_snapshot()) {
     auto one = co_await snapshots.find(tree.views().top_directory(), call.remove_snapshot());
     if (!one && one.error().code == Errc::kNotFound) co_return Unit{};
@@ -120,6 +104,7 @@ Task<Result<Unit>> answer_snapshots(PastTree& tree, const settle::HistoryCall& c
   Result<Way> only;
   if (call.only_with_path()) only = co_await way_to(tree, call.path(), viewer, R_OK);
   if (!only) co_return pass(std::move(only));
+  Snapshots::Found found;
   for (auto& one : *all) {
     bool is_wanted = !call.only_with_path();
     if (!is_wanted) is_wanted = co_await has_folder(tree, one, *only);
@@ -130,7 +115,7 @@ Task<Result<Unit>> answer_snapshots(PastTree& tree, const settle::HistoryCall& c
     if (*may) followed = co_await follow_renames(tree, &one.way, viewer);
     if (!followed) co_return followed;
     if (call.checks_snapshots() && one.is_whole && *may) {
-      const auto is_here = co_await snapshots.has_arrived(one, Snapshots::Parts::kRoots);
+      const auto is_here = co_await snapshots.has_arrived(one, Snapshots::Parts::kRoots, &found);
       if (!is_here.value_or(false)) out->add_partial_snapshots(one.name);
       // A laptop that is away may still bring a block that its owners lack.
       if (!is_here && is_here.error().code == Errc::kCorrupt)
@@ -205,6 +190,23 @@ Result<void> check_snapshot_name(const std::string& name) {
   if (parse_time(name, 20'000 * kDayNs))
     return fail(Errc::kInvalid, "--at would take this name for a time; put a word before it, as in daily-2026-03-01");
   return {};
+}
+
+Task<Result<Snapshot>> create_snapshot(PastTree& tree, Filesystem& files, AskDaemon daemon, settle::HistoryCall call,
+                                       Viewer viewer) {
+  Snapshot out{.name = call.create_snapshot(), .uid = viewer.uid()};
+  if (auto good = check_snapshot_name(out.name); !good) co_return pass(std::move(good));
+  auto same = co_await tree.reader().snapshots().find(tree.views().top_directory(), out.name);
+  if (same) co_return fail(Errc::kExists, "a snapshot has that name; choose another one, or remove it first");
+  if (same.error().code != Errc::kNotFound) co_return same;
+  auto way = co_await way_to(tree, call.path(), viewer, R_OK | W_OK);
+  if (!way) co_return pass(std::move(way));
+  if (way->empty()) co_return fail(Errc::kAccess, "that is no shared folder, or you may not read and change it");
+  out.way = std::move(*way);
+  Instant instant(std::move(daemon));
+  auto taken = co_await instant.take(files);
+  if (!taken) co_return pass(std::move(taken));
+  co_return co_await make_snapshot(tree.reader().snapshots(), std::move(instant), std::move(out), std::move(viewer));
 }
 
 Task<Result<settle::History>> answer_history_call(PastTree& tree, std::uint64_t node, settle::HistoryCall call,

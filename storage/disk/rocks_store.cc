@@ -35,6 +35,7 @@
 #include "storage/disk/rocks_patches.h"
 #include "storage/disk/rocks_purge.h"
 #include "storage/disk/rocks_refs.h"
+#include "storage/disk/rocks_rows.h"
 #include "storage/disk/rocks_shrinker.h"
 #include "storage/disk/rocks_usage.h"
 #include "storage/model/block_patch.h"
@@ -46,6 +47,7 @@ namespace {
 using rocksdb::Slice;
 
 constexpr std::size_t kUsualBatchBytes = 1000;  // one row and what goes with it
+constexpr const char* kFrozenWords = "it is making a backup or a snapshot; wait until that has ended";
 
 class Rocks : public Store {
  public:
@@ -55,8 +57,13 @@ class Rocks : public Store {
   Result<void> mark_what_was_cut();
 
   Result<Row> get(const RowKey& key) const override;
-  Result<RowPage> scan(VolumeId volume, ByteView partition_key, ByteView from, ScanLimit limit) const override;
-  Result<PartitionStat> stat(VolumeId volume, ByteView partition_key) const override;
+  Result<RowPage> scan(VolumeId volume, ByteView partition_key, ByteView from, ScanLimit limit) const override {
+    return rows_->scan(volume, partition_key, from, limit);
+  }
+  Result<PartitionStat> stat(VolumeId volume, ByteView partition_key) const override {
+    return rows_->stat(volume, partition_key);
+  }
+  std::unique_ptr<const RowReader> freeze_rows() const override { return rows_->freeze(); }
   Result<std::vector<Hint>> hints(NodeId target, std::uint64_t after, std::size_t limit) const override {
     return hints_->hints(target, after, limit);
   }
@@ -146,6 +153,7 @@ class Rocks : public Store {
   rocksdb::ColumnFamilyHandle* past_ = nullptr;
   std::unique_ptr<BlockFiles> blocks_;
   std::unique_ptr<LogUpToLostBlock> log_filter_;
+  std::unique_ptr<RocksRows> rows_;
   std::unique_ptr<RocksItems> items_;
   std::unique_ptr<RocksHints> hints_;
   std::unique_ptr<RocksIndex> index_;
@@ -225,6 +233,7 @@ Result<void> Rocks::start(bool cuts_synced_writes) {
   db_ = std::move(opened.db);
   std::copy_n(opened.families.begin(), static_cast<std::size_t>(kFamilies), families_.begin());
   past_ = opened.families.back();
+  rows_ = std::make_unique<RocksRows>(RocksRows::Tables{*db_, families_[kRows], families_[kStats], path()});
   items_ =
       std::make_unique<RocksItems>(*db_, RocksItems::Families{families_[kRows], families_[kBlocks], families_[kSums]});
   if (const auto started = items_->start(); !started.ok()) write_failed(started);
@@ -269,6 +278,7 @@ Result<void> Rocks::mark_what_was_cut() {
 std::vector<std::string> Rocks::purge_obstacles() const {
   auto out = damage_left(path());
   if (!RocksPurge::has_room(*db_, usage())) out.emplace_back("its disk is too full; free some space there");
+  if (rows_->has_frozen_copies()) out.emplace_back(kFrozenWords);
   return out;
 }
 
@@ -277,6 +287,7 @@ Store::Purge Rocks::purge(PurgeOf what) {
   const std::lock_guard lock(log_mutex_);
   if (must_resume_ || log_failed_ || !RocksPurge::has_room(*db_, usage()))
     return [] { return std::optional<Result<void>>(fail(Errc::kNoSpace, "the disk is too full")); };
+  if (rows_->has_frozen_copies()) return [] { return std::optional<Result<void>>(fail(Errc::kBusy, kFrozenWords)); };
   shrinker_->stop();
   RocksPurge::Parts parts{*db_, {families_.begin(), families_.end()}, *blocks_, *patches_, path()};
   parts.families.push_back(past_);
@@ -362,37 +373,6 @@ Result<Row> Rocks::get(const RowKey& key) const {
   if (!status.ok()) return rocks_fail(status, path());
   items_->saw(at, view(value), writes);
   return decode_row(view(value));
-}
-
-Result<RowPage> Rocks::scan(VolumeId volume, ByteView partition_key, ByteView from, ScanLimit limit) const {
-  const Bytes prefix = row_key_prefix(volume, partition_key);
-  Bytes end = prefix;
-  end.back() = '\2';  // the prefix ends with 0 1
-  const Slice upper = slice(end);
-  auto options = iteration();
-  options.iterate_upper_bound = &upper;
-  const std::unique_ptr<rocksdb::Iterator> it(db_->NewIterator(options, families_[kRows]));
-  RowPage page;
-  std::size_t bytes = 0;
-  for (it->Seek(prefix + Bytes(from)); it->Valid(); it->Next()) {
-    if (!page.rows.empty() && (bytes >= limit.bytes || page.rows.size() >= limit.rows)) {
-      page.complete = false;
-      break;
-    }
-    auto row = decode_row(view(it->value()));
-    if (!row) return pass(std::move(row));
-    Bytes sort_key(view(it->key()).substr(prefix.size()));
-    bytes += scan_weight(sort_key, *row);
-    page.rows.emplace_back(std::move(sort_key), std::move(*row));
-  }
-  if (!it->status().ok()) return rocks_fail(it->status(), path());
-  return page;
-}
-
-Result<PartitionStat> Rocks::stat(VolumeId volume, ByteView partition_key) const {
-  auto value = read(kStats, row_key_prefix(volume, partition_key));
-  if (!value) return pass(std::move(value));
-  return *value ? decode_stat(**value) : PartitionStat{};
 }
 
 Result<std::optional<BlockLocation>> Rocks::location_of(const BlockKey& key) const {

@@ -12,6 +12,7 @@
 
 #include <cstdint>
 #include <functional>
+#include <memory>
 #include <optional>
 #include <vector>
 
@@ -28,16 +29,20 @@ struct MarkedBlock {
   std::uint64_t first_put_at = 0;  // see Store::put_block
 };
 
-class Reader {
+class RowReader {
  public:
-  static constexpr std::size_t kMostMarked = 4;
-
-  virtual ~Reader() = default;
+  virtual ~RowReader() = default;
   /// Returns an empty Row if the row was never written. Fails with kCorrupt if the stored bytes cannot be read.
   virtual Result<Row> get(const RowKey& key) const = 0;
   /// Returns rows with sort key >= `from`.
   virtual Result<RowPage> scan(VolumeId volume, ByteView partition_key, ByteView from, ScanLimit limit) const = 0;
   virtual Result<PartitionStat> stat(VolumeId volume, ByteView partition_key) const = 0;
+};
+
+class Reader : public RowReader {
+ public:
+  static constexpr std::size_t kMostMarked = 4;
+
   /// Return hints for `target` with sequence > `after`, ascending, at most `limit`.
   virtual Result<std::vector<Hint>> hints(NodeId target, std::uint64_t after, std::size_t limit) const = 0;
   virtual Result<std::vector<BlockHint>> block_hints(NodeId target, std::uint64_t after, std::size_t limit) const = 0;
@@ -118,6 +123,9 @@ class Store : public Reader {
   /// yet, and nothing was tried: call again later. After any other error do not call again: the kernel may have
   /// dropped the data that it could not write, and would report success.
   virtual Result<void> sync() = 0;
+  /// Returns the rows as they are now, whatever is applied later. The result must end before the store. While it lives,
+  /// replaced rows keep their space, and no purge succeeds. It keeps no blocks.
+  virtual std::unique_ptr<const RowReader> freeze_rows() const = 0;
   /// Returns the entries of the past whose keys begin with `prefix`, from the key `from` on, ascending. A store that
   /// has no such table ignores Batch::put_past.
   virtual Result<PastEntries> past(ByteView /*prefix*/, ByteView /*from*/, ScanLimit /*limit*/) const { return {}; }

@@ -9,7 +9,7 @@
 
 namespace kinfs {
 
-inline constexpr std::uint32_t kFormatNumber = 6;
+inline constexpr std::uint32_t kFormatNumber = 7;
 /// The oldest data directory that opens. Its rows have no digests.
 inline constexpr std::uint32_t kOldestFormat = 2;
 

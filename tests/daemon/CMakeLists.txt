@@ -29,7 +29,7 @@ gtest_discover_tests(laptop_test PROPERTIES TIMEOUT 300)
 add_executable(undo_test host/past/undo_test.cc host/queue_reader_test.cc)
 target_link_libraries(undo_test PRIVATE kinfs_simulation GTest::gtest_main)
 gtest_discover_tests(undo_test PROPERTIES TIMEOUT 300)
-target_sources(daemon_test PRIVATE host/past/snapshots_test.cc cli/ignore_file_test.cc)
+target_sources(daemon_test PRIVATE host/past/snapshots_test.cc host/past/pools_test.cc cli/ignore_file_test.cc)
 target_sources(daemon_test PRIVATE cli/shell_variables_test.cc)
 
 # Runs the built programs as a user does, without mounts. All of them are built into one folder.

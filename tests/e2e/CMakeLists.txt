@@ -64,6 +64,7 @@ if(TARGET kinfs AND TARGET kinfsd AND TARGET mount.kinfs)
             Near.test_other_users_get_no_more_than_they_had Near.test_a_host_that_stops_answering_is_named
             Roaming.test_a_laptop_restores_offline Roaming.test_a_forgotten_secret_leaves_an_absent_host)
   kinfs_e2e(saves 15)
+  kinfs_e2e(snapshots 25 PROCESSORS 2)
   kinfs_e2e(restoring 55 QUICK Plans.test_a_dry_run_shows_the_plan Plans.test_a_database_comes_back_whole_or_not_at_all
             Plans.test_a_colleague_has_the_rights_of_the_same_change_by_hand
             Plans.test_a_mass_change_is_told_with_its_undo Short.test_snapshots_outlast_the_history_and_a_new_disk)

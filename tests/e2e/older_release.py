@@ -272,7 +272,7 @@ class Opening(unittest.TestCase):
             self.assertEqual(shown(lab.at(host)), expected, f"on host {host}")
             self.assertEqual(lab.status(host).get("forks", []), [])
         formats = glob.glob(lab.state("host*/data/**/FORMAT"), recursive=True)
-        self.assertEqual(set(map(read, formats)), {b"kinfs data 6\n"}, "no older daemon opens the data any more")
+        self.assertEqual(set(map(read, formats)), {b"kinfs data 7\n"}, "no older daemon opens the data any more")
 
     def check_carried_journal(self, lab):
         """Host 3 hands over what host 2 has written, while that host stays down."""
@@ -288,6 +288,10 @@ class Opening(unittest.TestCase):
         lab.hold(then, ".kinfs/at/kept/album")
         lab.kinfs(2, "restore", lab.at(2, "album"), "--exact", "--at", "kept").check_returncode()
         lab.hold(then, "album")
+        lab.kinfs(1, "snapshot", "create", "new", lab.at(1, "album")).check_returncode()
+        lab.kinfs(1, "snapshot", "remove", "kept", lab.at(1)).check_returncode()
+        lab.agree(["new"], ".kinfs/at")
+        lab.hold(then, ".kinfs/at/new/album")
         before = segment_bytes(lab)
         write(lab.at(1, "film-again"), FILM)
         if lab.hosts == 3:  # else the copy may have other owners
@@ -389,9 +393,9 @@ class KilledStart(Opening):
 
     def test_a_few_times(self):
         def kill(lab):
-            if read(lab.state("host1", "data", "FORMAT")) != b"kinfs data 6\n":  # else no start writes that file
+            if read(lab.state("host1", "data", "FORMAT")) != b"kinfs data 7\n":  # else no start writes that file
                 self.assertTrue(kill_start(lab, "fsync", ["FORMAT"], 1))
-            self.assertEqual(read(lab.state("host1", "data", "FORMAT")), b"kinfs data 6\n")
+            self.assertEqual(read(lab.state("host1", "data", "FORMAT")), b"kinfs data 7\n")
             self.assertTrue(kill_start(lab, "fsync", ["db"], 1))  # the database has moved its old log into tables
             self.assertTrue(kill_start(lab, "write", self.LOGS, 2))
         self.check_all(kill)

@@ -49,7 +49,7 @@ class Upgrading(Joining):
             write(host.path(folder + "/FORMAT"), "kinfs data 5\n")
 
     def is_old(self, host, data=DATA):
-        return read(host.path(data + "/FORMAT")) != b"kinfs data 6\n"
+        return read(host.path(data + "/FORMAT")) != b"kinfs data 7\n"
 
     @contextlib.contextmanager
     def open_file(self, host, name):

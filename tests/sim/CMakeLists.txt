@@ -11,7 +11,7 @@ add_library(kinfs_simulation STATIC
             theft_checker.cc world_disks.cc
             ledger.cc mount_bugs.cc day_model.cc day_workload.cc link_workload.cc lock_workload.cc
             lease_workload.cc mutex_workload.cc mixed_workload.cc mixed_programs.cc reach.cc
-            mixed_rivals.cc local_host.cc album.cc costs.cc year.cc start_checker.cc)
+            mixed_rivals.cc local_host.cc album.cc accounts.cc costs.cc year.cc start_checker.cc)
 target_sources(kinfs_simulation PRIVATE verdict.cc scenario_files.cc disk_truth.cc copy_checker.cc scenario_copies.cc
                                         decay.cc cases.cc crowding.cc scenario_room.cc)
 target_sources(kinfs_simulation PRIVATE project.cc scenario_meeting.cc)
@@ -191,6 +191,7 @@ random_runs(projects --all SEEDS 600001..600010 MORE_SEEDS 600011..600060 SEARCH
 random_runs(own_files --all MORE_SEEDS 600101..600140 SEARCH 600101..600300 BUGS mix-own-files leave-own-files)
 random_runs(office --all MORE_SEEDS 629001..629080 SEARCH 629001..629400
             BUGS forget-choices MORE_BUGS forget-programs lose-unread take-own-files)
+random_runs(snapshots --all SEARCH 740001..740200 BUGS skip-pause snapshot-live-rows)
 random_runs(imports --imports SEEDS 1..30 MORE_SEEDS 31..60 SEARCH 1..100 BUGS import-over empty-local-copies)
 random_runs(links --links SEEDS 1..100 MORE_SEEDS 101..200 SEARCH 1..2000
             BUGS drop-other-links forget-xattrs MORE_BUGS leave-late-edits)

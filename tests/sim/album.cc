@@ -262,7 +262,8 @@ void Album::judge(const Trial& trial) {
     making.set_path(kAlbum);
     making.set_create_snapshot("kept");
     call.set_snapshot("kept");
-    (void)run_to_end(world_, fs::answer_history_call(commands_of(*judge_).past, fs::kPastBit, making, user_with(0)));
+    const auto daemon = std::bind_front(ask_daemon, std::ref(world_), judge_->client().home());
+    (void)run_to_end(world_, fs::create_snapshot(past_of(*judge_), judge_->files(), daemon, making, user_with(0)));
   }
   const bool removes_all = call.has_at_ns() && !has_conflict(wanted) && world_.chance() < 0.25;
   if (removes_all) world_.run_until(world_.now_us() + fs::kRemovalPauseNs / 1000);

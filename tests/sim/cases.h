@@ -20,6 +20,7 @@ enum class Case : std::uint8_t {
   kChangeOfFullHost,
   kPutAheadOnLaptop,
   kPutAheadWithLease,
+  kSnapshotBesideWriter,
 };
 
 /// Prints how many of the `runs` have reached each case. Returns false if a case was too rare.

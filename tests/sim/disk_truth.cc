@@ -18,6 +18,9 @@ class DiskWalk {
         if (key.volume == kVolumeHome && rows[key] != row) rows[key] = merge(rows[key], row);
       }
     }
+    Batch all;
+    all.rows.assign(rows.begin(), rows.end());
+    (void)merged_.apply(all);
     for (const auto& [key, row] : rows) {
       if (row.is_live()) take_row(key, row);
     }
@@ -26,11 +29,16 @@ class DiskWalk {
   std::vector<TrueFile> files() {
     for (const auto& [snapshot, path] : tops_) walk({snapshot, fs::root_directory()}, path);
     std::vector<TrueFile> out;
+    std::map<RowKey, Name> records;  // snapshots share them
     for (const auto& [folder, names] : folders_) {
       for (const auto& name : names) {
-        if (!name.paths.empty()) out.push_back(file_of(name));
+        if (name.paths.empty()) continue;
+        if (folder.first.empty()) out.push_back(file_of(name));
+        if (!folder.first.empty())
+          records.try_emplace(name.row, name).first->second.paths.insert(name.paths.begin(), name.paths.end());
       }
     }
+    for (const auto& [key, name] : records) out.push_back(file_of(name));
     return out;
   }
 
@@ -42,16 +50,23 @@ class DiskWalk {
     std::set<std::string> paths = {};
   };
 
+  void take_snapshot(const fs::Snapshot& head) {
+    tops_[head.key] = "/.kinfs/at/" + head.name;
+    const auto members = fs::at_once(fs::SnapshotIndex(merged_).members(head.key, head.root, ""));
+    for (const auto& member : members.value_or(fs::SnapshotMembers())) {
+      const RowKey key{kVolumeHome, fs::pool_of(head.key), member.key};
+      const auto row = merged_.get(key).value();
+      const auto found = fs::record_in_snapshot(key.sort_key, row);
+      if (!found || found->second.name.empty() || found->second.is_gap()) continue;
+      const auto entry = fs::decode_entry(found->second.version.value).value();
+      folders_[{head.key, found->first}].push_back(
+          {key, {found->second.name, /*plain=*/true, entry, *fs::version_in_pool(row)}});
+    }
+  }
+
   void take_row(const RowKey& key, const Row& row) {
     if (key.partition_key == fs::kSnapshotsPartition) {
-      if (const auto head = fs::unpack<fs::Snapshot>(row.versions.front().value))
-        tops_[head->key] = "/.kinfs/at/" + head->name;
-    } else if (key.partition_key.starts_with(fs::kSnapshotPrefix)) {
-      const auto found = fs::record_in_snapshot(key.sort_key, row);
-      if (!found || found->second.name.empty() || found->second.is_gap()) return;
-      const auto entry = fs::decode_entry(found->second.version.value).value();
-      folders_[{key.partition_key, found->first}].push_back(
-          {key, {found->second.name, /*plain=*/true, entry, row.versions.front()}});
+      if (const auto head = fs::snapshot_in(row); head && head->is_whole) take_snapshot(*head);
     } else if (const auto id = fs::directory_of(key.partition_key); id && !fs::is_local(*id)) {
       if (fs::name_of(key.sort_key).empty()) return;
       for (const auto& shown : fs::view_of(row, fs::name_of(key.sort_key)).names_of_all_hosts())
@@ -110,6 +125,7 @@ class DiskWalk {
 
   const World& world_;
   const HostSet members_ = members_of(world_);
+  MemStore merged_;
   std::map<Bytes, std::string> tops_{{Bytes(), ""}};  // paths, by snapshot
   std::map<Folder, std::vector<Name>> folders_;
   std::set<Folder> way_;

@@ -234,6 +234,8 @@ const std::map<std::string, PlantedBug> kBugs{
     {"revive-as-copy", kReviveAsCopy},
     {"hide-moves", kHideMoves},
     {"hide-gaps", kHideGaps},
+    {"skip-pause", kSkipPause},
+    {"snapshot-live-rows", kSnapshotLiveRows},
     {"drop-oldest", kDropOldest},
     {"trust-writers", kTrustWriters},
     {"import-over", kImportOver},

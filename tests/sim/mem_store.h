@@ -54,6 +54,8 @@ class MemStore : public Store {
   StoreUsage usage() const override;
   Result<PastEntries> past(ByteView prefix, ByteView from, ScanLimit limit) const override;
 
+  std::unique_ptr<const RowReader> freeze_rows() const override { return copy(); }
+
   Result<void> apply(const Batch& batch) override;
   SharedBytes patch_of(const BlockKey& key) const override;
   Result<void> put_patch(const BlockKey& key, const SharedBytes& patch, std::uint64_t put_at, Checksum sum) override;

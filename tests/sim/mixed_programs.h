@@ -9,6 +9,7 @@
 #include <vector>
 
 #include "fs/watch/name_change.h"
+#include "sim/accounts.h"
 #include "sim/album.h"
 #include "sim/office.h"
 #include "sim/project.h"
@@ -85,6 +86,11 @@ class Programs {
     return album_.browse(mount, habits_.needs_fsync ? nullptr : &promises_.confirmed);
   }
   Album& album() { return album_; }
+  /// Writes files that depend on each other.
+  Task<Unit> keep_books(SimMount& mount) { return accounts_.keep_books(mount); }
+  /// Makes or removes a snapshot of these.
+  Task<Unit> audit(SimMount& mount) { return accounts_.audit(mount); }
+  Accounts& accounts() { return accounts_; }
   /// Builds, edits or removes a part of the project.
   Task<Unit> develop(SimMount& mount) { return project_.work(mount); }
   Project& project() { return project_; }
@@ -121,6 +127,7 @@ class Programs {
   World& world_;
   const Habits habits_;
   Album album_{world_, habits_.links};
+  Accounts accounts_{world_, album_};
   Project project_{world_, {kOwner, kOwner, 9}, habits_.needs_fsync};
   Settings settings_{world_, album_, habits_.needs_fsync};
   Office office_{world_, habits_.needs_fsync};

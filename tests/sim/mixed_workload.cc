@@ -56,6 +56,7 @@ class Mix {
     kLeaves,
     kOwnFiles,
     kOffice,
+    kSnapshots,
     kParts
   };
   explicit Mix(std::uint64_t seed) : parts_(std::mt19937_64(seed)()) {
@@ -70,7 +71,7 @@ class Mix {
         "large files", "leases",        "roaming",    "upkeep",       "joins",         "cuts",        "crashes",
         "power cuts",  "pauses",        "full disks", "wrong clocks", "clock jumps",   "bad network", "locks",
         "database",    "local folders", "modes",      "restores",     "short history", "far clocks",  "forgets",
-        "rot",         "new disks",     "leaves",     "own files",    "office"};
+        "rot",         "new disks",     "leaves",     "own files",    "office",        "snapshots"};
     std::string out = "this run has";
     for (std::size_t part = 0; part < kParts; ++part) out += parts_[part] ? fmt::format(" [{}]", kNames[part]) : "";
     return out;
@@ -171,6 +172,7 @@ bool MixedRun::set_up() {
   if (mix_[Mix::kOwnFiles] && !programs_.settings().set_up(*current_.front())) return false;
   const std::vector mounts(current_.begin(), std::ranges::find(current_, nullptr));
   if (mix_[Mix::kOffice] && !programs_.office().set_up(mounts)) return false;
+  if (mix_[Mix::kSnapshots] && !programs_.accounts().set_up(*current_.front())) return false;
   if (has_project_ && !programs_.project().set_up(*current_.front())) return false;
   world_.run_until(world_.now_us() + 4'000'000);
   return true;
@@ -202,6 +204,8 @@ void MixedRun::start_programs(SimMount& mount) {
   start(mix_[Mix::kOwnFiles], &Programs::tinker);
   start(mix_[Mix::kOffice], &Programs::report);
   start(mix_[Mix::kOffice], &Programs::choose);
+  start(mix_[Mix::kSnapshots], &Programs::keep_books);
+  start(mix_[Mix::kSnapshots], &Programs::audit);
   start(has_project_, &Programs::develop);
   start(mix_[Mix::kDatabase], is_keeper ? &Programs::keep_catalogue : &Programs::visit_catalogue);
   start(mix_[Mix::kModes], is_keeper ? &Programs::lock_away : &Programs::tidy_modes);
@@ -376,6 +380,8 @@ void MixedRun::run(RunResult* result) {
     auto hidden = promised.secrets;
     hidden.insert(hidden.end(), promised.locked_away.begin(), promised.locked_away.end());
     judge_privacy(hidden, "with all hosts in reach");
+    if (mix_[Mix::kSnapshots] && world_.complaints.empty())
+      programs_.accounts().judge(*current_.front(), mix_[Mix::kFullDisks] || crowding_);
     std::vector mounts(current_.begin(), std::ranges::find(current_, nullptr));
     if (has_project_ && world_.complaints.empty()) programs_.project().judge(mounts, [this] { settle(); });
     if (crowding_ && world_.complaints.empty()) crowding_->judge_history(mounts);

@@ -13,6 +13,7 @@
 //  - no watcher hears of the close of a scan that its program still writes, and each whole scan that has kept its name
 //    has had a version that says that it is closed;
 //  - a line that `kinfs forget` has taken is in no history;
+//  - a snapshot is a state that a writer has passed through (accounts.h);
 //  - the count of copies and the status agree with the disks (copy_checker.h).
 //
 // A third of the runs have unequal disks (crowding.h). Each seed draws from all features and faults.

@@ -52,6 +52,10 @@ inline constexpr auto kForgetPrograms = cluster::PlantedBug{1060};
 inline constexpr auto kLoseUnread = cluster::PlantedBug{1061};
 /// A chosen version does not say which versions were discarded for it.
 inline constexpr auto kForgetChoices = cluster::PlantedBug{1062};
+/// Programs go on while an instant is taken, and their open files are not published for it.
+inline constexpr auto kSkipPause = cluster::PlantedBug{1070};
+/// A snapshot reads each directory as it is at that moment.
+inline constexpr auto kSnapshotLiveRows = cluster::PlantedBug{1071};
 
 class MountBugs {
  public:

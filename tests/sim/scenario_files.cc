@@ -171,7 +171,8 @@ Result<void> ScenarioFiles::step(std::size_t host, const std::vector<std::string
   if (is("snapshot", 4)) {
     settle::HistoryCall call;
     call.set_create_snapshot(words[3]);
-    return run(fs::answer_history_call(at.past, fs::kPastBit, call, user_with(0)));
+    const auto daemon = std::bind_front(ask_daemon, std::ref(world_), at.mount.client().home());
+    return run(fs::create_snapshot(at.past, at.mount.files(), daemon, call, user_with(0)));
   }
   if (is("unmount", 3)) return at.mount.die(), Result<void>();
   if (is("remove", 4)) return run(at.mount.files().unlink(last->folder, last->name, kScenarioRoot));

@@ -81,7 +81,7 @@ class Session {
   }
 
   /// For objects of the file layer. Call them inside call().
-  Client& client() { return *client_; }
+  cluster::SocketClient& client() { return *client_; }
 
   /// For one put of one row (see IdentityPool in daemon/serve/admin.h).
   struct Identity {

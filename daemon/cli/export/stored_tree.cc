@@ -1,6 +1,5 @@
 #include "daemon/cli/export/stored_tree.h"
 
-#include "fs/past/snapshots.h"
 #include "storage/model/record_codec.h"
 
 namespace kinfs::daemon {
@@ -46,21 +45,20 @@ class StoredLiveTree : public StoredTree {
   std::map<const OfflineStore*, Remains> remains_;
 };
 
-/// See fs/past/snapshots.h for its rows. The versions that `kinfs forget` has taken from it are passed over.
+/// See fs/past/snapshot_index.h for its rows. The versions that `kinfs forget` has taken from it are passed over.
 class StoredSnapshot : public StoredTree {
  public:
-  StoredSnapshot(const OfflineStore& store, Bytes key) : store_(store), key_(std::move(key)) {}
+  StoredSnapshot(const OfflineStore& store, fs::Snapshot snapshot) : store_(store), snapshot_(std::move(snapshot)) {}
 
   bool each_row(const fs::DirectoryId& directory, const Visit& visit) override {
     std::string name;
     Row row;
-    const auto found = each_record(fs::partition_key(directory), [&](const fs::PastVersion& record) {
+    const bool is_whole = each_record(fs::partition_key(directory), [&](const fs::PastVersion& record) {
       if (record.name != name) visit(std::exchange(name, record.name), std::exchange(row, {}), Trust::kSound);
       row.versions.push_back(record.version);
     });
     visit(name, row, Trust::kSound);
-    const auto count = store_.get({kVolumeHome, key_, fs::partition_key(directory)}).first.versions;
-    return !count.empty() && count.front().value == CanonicalWriter().u64(found).out();
+    return is_whole;
   }
   std::pair<Row, Trust> get(const fs::DirectoryId& directory, std::string_view name) override {
     Row row;
@@ -76,20 +74,40 @@ class StoredSnapshot : public StoredTree {
   bool has_local_folders() const override { return false; }
 
  private:
-  /// Returns the number of records, with the forgotten ones.
-  std::uint64_t each_record(const Bytes& prefix, const std::function<void(const fs::PastVersion&)>& visit) const {
-    std::uint64_t count = 0;
-    store_.each_row(row_key_prefix(kVolumeHome, key_) + prefix, [&](const RowKey& key, const Row& row, Trust trust) {
-      const auto found = fs::record_in_snapshot(key.sort_key, row);
-      if (!found || trust == Trust::kOutdated) return;
-      ++count;
-      if (!found->second.is_gap()) visit(found->second);
+  /// The index asks for one node at a time. In old data it needs the keys and the count of a directory.
+  Task<Result<RowPage>> scan(Bytes pool, Bytes from, ScanLimit /*limit*/) const {
+    RowPage out;
+    store_.each_row(row_key_prefix(kVolumeHome, pool) + from, [&](const RowKey& key, const Row& row, Trust trust) {
+      if (trust != Trust::kOutdated) out.rows.emplace_back(key.sort_key, row);
     });
-    return count;
+    co_return out;
+  }
+
+  /// Returns false if records are missing. If the index is damaged, it visits those of all snapshots of the pool.
+  bool each_record(const Bytes& prefix, const std::function<void(const fs::PastVersion&)>& visit) {
+    const auto pool = fs::pool_of(snapshot_.key);
+    const auto take = [&](const Bytes& key, const Row& row, Trust trust) {
+      const auto found = trust != Trust::kOutdated ? fs::record_in_snapshot(key, row) : std::nullopt;
+      if (found && !found->second.is_gap()) visit(found->second);
+      return found.has_value();
+    };
+    const auto members = fs::at_once(index_.members(snapshot_.key, snapshot_.root, prefix));
+    if (!members) {
+      store_.each_row(row_key_prefix(kVolumeHome, pool) + prefix,
+                      [&](const RowKey& key, const Row& row, Trust trust) { take(key.sort_key, row, trust); });
+      return false;
+    }
+    bool is_whole = true;
+    for (const auto& member : *members) {
+      const auto [row, trust] = store_.get({kVolumeHome, pool, member.key});
+      is_whole &= take(member.key, row, trust);
+    }
+    return is_whole;
   }
 
   const OfflineStore& store_;
-  const Bytes key_;
+  const fs::Snapshot snapshot_;
+  fs::SnapshotIndex index_{std::bind_front(&StoredSnapshot::scan, this)};
 };
 
 }  // namespace
@@ -98,8 +116,8 @@ std::unique_ptr<StoredTree> StoredTree::live(const ExportSources& sources) {
   return std::make_unique<StoredLiveTree>(sources);
 }
 
-std::unique_ptr<StoredTree> StoredTree::of_snapshot(const ExportSources& sources, Bytes key) {
-  return std::make_unique<StoredSnapshot>(*sources.shared, std::move(key));
+std::unique_ptr<StoredTree> StoredTree::of_snapshot(const ExportSources& sources, const fs::Snapshot& snapshot) {
+  return std::make_unique<StoredSnapshot>(*sources.shared, snapshot);
 }
 
 }  // namespace kinfs::daemon

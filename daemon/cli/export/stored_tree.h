@@ -6,6 +6,7 @@
 
 #include "daemon/base/remains.h"
 #include "fs/mount/id_map.h"
+#include "fs/past/snapshots.h"
 
 namespace kinfs::daemon {
 
@@ -20,9 +21,9 @@ struct ExportSources {
 
 class StoredTree {
  public:
-  /// `sources` must outlive the result. `key`: that of the snapshot.
+  /// `sources` must outlive the result. Without a root, the snapshot has all records of its pool.
   static std::unique_ptr<StoredTree> live(const ExportSources& sources);
-  static std::unique_ptr<StoredTree> of_snapshot(const ExportSources& sources, Bytes key);
+  static std::unique_ptr<StoredTree> of_snapshot(const ExportSources& sources, const fs::Snapshot& snapshot);
   virtual ~StoredTree() = default;
 
   /// These answer as those of OfflineStore do. The directory's own row has the empty name.

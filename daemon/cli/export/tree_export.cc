@@ -398,14 +398,13 @@ void TreeExport::strays(const Rest& rest, const OpenPath& to) {
 
 void TreeExport::snapshots(std::set<Bytes> unlisted, const OpenPath& to, bool writes) {
   std::vector<fs::Snapshot> all;
+  std::set<Bytes> listed, damaged;  // pools with such heads
   const auto heads = row_key_prefix(kVolumeHome, fs::kSnapshotsPartition);
   sources_.shared->each_row(heads, [&](const RowKey& key, const Row& row, Trust trust) {
-    if (trust == Trust::kDamaged) return;
-    unlisted.erase(key.sort_key);
-    if (row.versions.empty() || std::ranges::any_of(row.versions, &Version::tombstone)) return;
-    if (auto one = fs::unpack<fs::Snapshot>(row.versions.front().value); one && !one->way.empty())
-      all.push_back(std::move(*one));
+    (trust == Trust::kDamaged ? damaged : listed).insert(fs::pool_of(key.sort_key));
+    if (auto one = fs::snapshot_in(row)) all.push_back(std::move(*one));
   });
+  std::erase_if(unlisted, [&](const Bytes& pool) { return listed.contains(pool) && !damaged.contains(pool); });
   for (const auto& key : unlisted)
     all.push_back({.name = "unnamed", .way = {{{fs::root_directory(), ""}}}, .key = key});
   std::ranges::stable_sort(all, {}, &fs::Snapshot::time_ns);
@@ -418,7 +417,7 @@ void TreeExport::snapshots(std::set<Bytes> unlisted, const OpenPath& to, bool wr
   if (!home) return note(tl::unexpected(home.error()));
   for (const auto& one : all) {
     const auto name = unused_name(*home, is_exported_name(one.name) ? one.name : "unnamed", "");
-    tree_ = StoredTree::of_snapshot(sources_, one.key);
+    tree_ = StoredTree::of_snapshot(sources_, one);
     seen_.clear();
     first_paths_.clear();
     note(folders({{name, one.way.back().place.first}}, *home));

@@ -44,7 +44,7 @@ class TreeExport {
   /// The contents of the rows that the written trees have left out.
   struct Rest {
     std::set<fs::DirectoryId> folders, named;  // with files; and those to which a name in one of these leads
-    std::set<Bytes> snapshots;                 // with records
+    std::set<Bytes> snapshots;                 // the pools that have records
     std::uint64_t keys = 0, orphans = 0;
   };
 

@@ -74,6 +74,9 @@ int create_snapshot(const SnapshotOptions& options, const std::string& socket) {
     complain(fmt::format("note: the snapshot leaves out the local folder {}", pasteable(path)));
   if (const auto more = one.local_count - one.local_folders.size(); more > 0)
     complain(fmt::format("note: it leaves out further local folders ({}); `kinfs local --list` shows them", more));
+  for (const auto& host : one.awaited)
+    complain(fmt::format("note: this host is still catching up with {}, so the snapshot may lack its latest changes",
+                         printable(host)));
   fmt::print("The snapshot {0} has {2}. To go back to it, run: kinfs restore --at {0} {1}\n", pasteable(options.name),
              pasteable(made->path.live().string()), extent_of(one));
   return kExitDone;
@@ -120,7 +123,8 @@ int remove_snapshot(const SnapshotOptions& options, const std::string& socket) {
   if (gone->all.empty())
     return give_up(
         {Errc::kNotFound, "there is no snapshot " + pasteable(options.name) + "; see `kinfs snapshot list`"});
-  fmt::print("Removed the snapshot {}.\n", pasteable(options.name));
+  fmt::print("Removed the snapshot {}. The host that made it, {}, frees its space once it is in sync.\n",
+             pasteable(options.name), printable(gone->all.front().host));
   return kExitDone;
 }
 

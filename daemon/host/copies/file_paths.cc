@@ -19,10 +19,10 @@ std::vector<RowFile> files_with_blocks(const RowKey& key, const Row& row) {
   if (key.volume != kVolumeHome || !row.has_blocks()) return out;
   if (key.partition_key.starts_with(fs::kSnapshotPrefix)) {
     const auto found = fs::record_in_snapshot(key.sort_key, row);
-    if (!found || !row.versions.front().tree) return out;
+    if (!found || !fs::version_in_pool(row)->tree) return out;
     const auto& record = found->second;
     const auto name = with_own_host(record.name, fs::decode_entry(record.version.value).value_or(fs::Entry{}));
-    out.push_back({{found->first, name}, row.versions.front(), record.size, key.partition_key});
+    out.push_back({{found->first, name}, *fs::version_in_pool(row), record.size, key});
   } else if (const auto directory = fs::directory_of(key.partition_key)) {
     const auto view = fs::view_of(row, fs::name_of(key.sort_key));
     for (const auto& shown : fs::View(view).names_of_all_hosts()) {
@@ -95,21 +95,27 @@ std::string FilePaths::last_path(fs::NamePlace row) const {
 }
 
 std::optional<std::string> FilePaths::in_snapshot(const RowFile& file) const {
-  const auto head = store_.get({kVolumeHome, fs::kSnapshotsPartition, file.snapshot}).value_or(Row{});
-  const auto snapshot = fs::unpack<fs::Snapshot>(head.versions.empty() ? Bytes() : head.versions.front().value);
-  const auto top = snapshot && !snapshot->way.empty() ? of_top(snapshot->way.front().place.first) : std::nullopt;
+  fs::SnapshotIndex index(store_);
+  const auto members = [&index](const fs::Snapshot& one, const Bytes& prefix) {
+    return fs::at_once(index.members(one.key, one.root, prefix));
+  };
+  const auto all = fs::snapshots_in(store_, file.record->partition_key).value_or(std::vector<fs::Snapshot>());
+  // A snapshot whose index cannot be read may have the record.
+  const auto snapshot = std::ranges::find_if(all, [&](const fs::Snapshot& one) {
+    return one.is_whole && !members(one, file.record->sort_key).value_or(fs::SnapshotMembers(1)).empty();
+  });
+  const auto top = snapshot != all.end() ? of_top(snapshot->way.front().place.first) : std::nullopt;
   if (!top) return std::nullopt;
   // The index knows only the present names, so each of them is looked up in the snapshot.
   const auto way = fs::walk_up(file.place.first, [&](const fs::DirectoryId& id) -> std::optional<fs::NamePlace> {
     const auto name = name_of(id);
     if (!name) return std::nullopt;
-    const auto prefix = fs::partition_key(name->first) + name->second + '\0';
-    const auto rows = store_.scan(kVolumeHome, file.snapshot, prefix, {.rows = 1}).value_or(RowPage()).rows;
-    if (rows.empty() || !rows.front().first.starts_with(prefix)) return std::nullopt;
-    const auto found = fs::record_in_snapshot(rows.front().first, rows.front().second);
-    const bool had_name =
-        found && fs::decode_entry(found->second.version.value).value_or(fs::Entry()).directory_id == id;
-    return had_name ? name : std::nullopt;
+    for (const auto& one : members(*snapshot, fs::prefix_in_snapshot(*name)).value_or(fs::SnapshotMembers())) {
+      const auto row = store_.get({kVolumeHome, file.record->partition_key, one.key}).value_or(Row{});
+      if (const auto found = fs::record_in_snapshot(one.key, row); found && fs::directory_below(found->second) == id)
+        return name;
+    }
+    return std::nullopt;
   });
   const auto folder = way.path(snapshot_path(*top, snapshot->name) + (way.is_whole() ? "" : "/..."));
   return file.place.second == fs::kBodyName ? folder : folder + "/" + file.place.second;
@@ -135,7 +141,7 @@ std::optional<std::string> FilePaths::of_linked(const fs::NamePlace& body) {
 }
 
 std::optional<std::string> FilePaths::of(const RowFile& file) {
-  if (!file.snapshot.empty()) return in_snapshot(file);
+  if (file.record) return in_snapshot(file);
   if (auto path = file.body ? of_linked(*file.body) : std::nullopt) return path;
   const auto folder = of_folder(file.place.first);
   return folder ? std::optional(*folder + "/" + file.place.second) : std::nullopt;

@@ -15,7 +15,7 @@ struct RowFile {
   fs::NamePlace place;  // with the name that a mount shows; of a linked file, the row of one of its names
   Version version;
   std::uint64_t size = 0;
-  Bytes snapshot = {};  // its partition key
+  std::optional<RowKey> record = {};       // of a snapshot
   std::optional<fs::NamePlace> body = {};  // of a linked file: its name in its own row (fs/format/links.h)
 };
 inline constexpr const char* kOwnHostWords = " (of ";
@@ -31,8 +31,9 @@ class FilePaths {
   /// For the store of local folders, `shared` finds their tops; without it, paths begin there.
   FilePaths(const Reader& store, const RowIndex& index, FilePaths* shared = nullptr)
       : store_(store), index_(index), shared_(shared) {}
-  /// Returns a path as in fs/format/tops.h; nullopt if no name here leads to the file. In a snapshot, "..." stands for
-  /// folders that were moved or removed since. The object remembers the folders for this call, so use it briefly.
+  /// Returns a path as in fs/format/tops.h; nullopt if no name here leads to the file. A record has the path in the
+  /// newest snapshot that has it; there, "..." stands for folders that were moved or removed since. The object
+  /// remembers the folders for this call, so use it briefly.
   std::optional<std::string> of(const RowFile& file);
   /// Returns such a path for any row, also in a removed folder. It begins with fs::kUnknownFolders if the way or the
   /// volume is not known. The row of a linked file has the path of its first link.

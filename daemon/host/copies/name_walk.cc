@@ -3,14 +3,12 @@
 #include "daemon/host/copies/file_paths.h"
 #include "fs/format/tops.h"
 #include "fs/merge/siblings.h"
-#include "fs/past/snapshots.h"
 #include "fs/settle/permission.h"
 
 namespace kinfs::daemon {
 namespace {
 
 constexpr std::size_t kWalkRows = 512;
-constexpr std::size_t kFirstSnapshotRows = 16;  // a scan does not end with the folder
 
 bool lies_in(const std::string& path, const std::string& folder) {
   return path.starts_with(folder) && (path.size() == folder.size() || path[folder.size()] == '/');
@@ -67,7 +65,7 @@ void NameWalk::push(Folder folder) {
   const auto path = folder.link.empty() ? folder.path : folder.path + "/" + folder.link;
   if (goes_by_names()) {
     if (!folder.link.empty()) left_.push_back(std::move(folder));
-  } else if ((is_wanted(path) || lies_in(*wanted_, path)) && seen_[folder.snapshot].insert(folder.id).second) {
+  } else if ((is_wanted(path) || lies_in(*wanted_, path)) && seen_[folder.snapshot.get()].insert(folder.id).second) {
     left_.push_back(std::move(folder));
   }
 }
@@ -100,8 +98,9 @@ Task<Unit> NameWalk::begin() {
     auto listing = snapshots.list(top);
     const auto list = co_await listing;
     if (!list && (!wanted_ || lies_in(*wanted_, path))) leave_out(snapshot_path(path, "*"), list.error());
-    for (const auto& one : list.value_or(std::vector<fs::Snapshot>()))
-      push({top, snapshot_path(path, one.name), one.key});
+    for (const auto& one : list.value_or(std::vector<fs::Snapshot>())) {
+      if (one.is_whole) push({top, snapshot_path(path, one.name), std::make_shared<fs::Snapshot>(one)});
+    }
     push({top, path});
   }
   co_return Unit{};
@@ -116,7 +115,7 @@ bool NameWalk::enter(const Folder& parent, const std::string& name, const fs::En
 
 void NameWalk::take_row(const Folder& folder, const RowKey& key, const Row& row, Census::Rows origin) {
   using enum CountedFile::Kind;
-  const auto kind = !folder.snapshot.empty() ? kSnapshot : fs::is_local(folder.id) ? kLocal : kFile;
+  const auto kind = folder.snapshot ? kSnapshot : fs::is_local(folder.id) ? kLocal : kFile;
   const auto take = [&](const std::string& name, const fs::Entry& entry, const Version& version) {
     const auto path = folder.path + "/" + name;
     if (enter(folder, name, entry) || !is_wanted(path)) return;
@@ -129,7 +128,7 @@ void NameWalk::take_row(const Folder& folder, const RowKey& key, const Row& row,
     if (!found || found->second.name.empty() || found->second.is_gap()) return;
     const auto& record = found->second;
     const auto entry = fs::decode_entry(record.version.value).value_or(fs::Entry{.size = record.size});
-    return take(folder.link.empty() ? record.name : folder.link, entry, row.versions.front());
+    return take(folder.link.empty() ? record.name : folder.link, entry, *fs::version_in_pool(row));
   }
   const auto name = fs::name_of(key.sort_key);
   if (name.empty() || !row.is_live()) return;
@@ -153,18 +152,51 @@ Task<Unit> NameWalk::read_holders(Folder folder) {
   co_return Unit{};
 }
 
+Task<Result<RowPage>> NameWalk::read_pool(Bytes pool, Bytes from, ScanLimit limit) {
+  auto reading = read(std::move(pool), std::move(from), std::min(limit.rows, kWalkRows), snapshot_path("", "*"));
+  auto page = co_await reading;
+  co_return std::move(page.rows);
+}
+
+Task<Unit> NameWalk::read_past_folder(Folder folder) {
+  const auto snapshot = folder.snapshot;
+  RowKey key{kVolumeHome, fs::pool_of(snapshot->key)};
+  if (folder.unread.empty()) {
+    auto all = co_await index_.members(snapshot->key, snapshot->root, fs::partition_key(folder.id));
+    if (!all) leave_out(folder.path, all.error());
+    auto& counted = counted_[key.partition_key];
+    for (auto& one : std::move(all).value_or(fs::SnapshotMembers())) {
+      if (counted.add(one)) folder.unread.push_back(std::move(one));
+    }
+  }
+  const auto rest = folder.unread.end() - std::min<std::ptrdiff_t>(std::ssize(folder.unread), kWalkRows);
+  const fs::SnapshotMembers some(rest, folder.unread.end());
+  folder.unread.erase(rest, folder.unread.end());
+  if (auto unread = std::exchange(folder.unread, {}); !unread.empty())
+    left_.emplace_back(folder).unread = std::move(unread);
+  const bool is_here = parts_.own.node.has_rows(shard_of(kVolumeHome, key.partition_key));
+  const fs::SnapshotIndex::Visit take = [&](const Bytes& sort_key, const Row& row) {
+    ++report_.rows_read;
+    key.sort_key = sort_key;
+    take_row(folder, key, row, is_here ? Census::Rows::kHere : Census::Rows::kElsewhere);
+  };
+  const auto has_all = co_await index_.fetch(key.partition_key, some, take);
+  if (!has_all.value_or(false)) leave_out(folder.path, fs::partial_snapshot().value());
+  if (left_.empty() || left_.back().snapshot != snapshot) seen_.erase(snapshot.get());
+  co_return Unit{};
+}
+
 Task<Unit> NameWalk::read_folder(Folder folder) {
-  const bool is_past = !folder.snapshot.empty();
-  const auto prefix = is_past ? fs::partition_key(folder.id) : Bytes();
-  RowKey key{kVolumeHome, is_past ? folder.snapshot : fs::partition_key(folder.id)};
+  if (folder.snapshot) co_return co_await read_past_folder(std::move(folder));
+  RowKey key{kVolumeHome, fs::partition_key(folder.id)};
   if (parts_.is_of_mounts && fs::is_local(folder.id)) co_return Unit{};
   auto checking = may_list(folder);
   const bool is_open = co_await checking;
   if (!is_open) co_return Unit{};
-  const auto most = folder.is_one_row ? 1 : is_past && folder.from.empty() ? kFirstSnapshotRows : kWalkRows;
+  const auto most = folder.is_one_row ? 1 : kWalkRows;
   Page page;
-  if (is_past || !fs::is_local(folder.id)) {
-    auto reading = read(key.partition_key, std::max(prefix, folder.from), most, folder.path);
+  if (!fs::is_local(folder.id)) {
+    auto reading = read(key.partition_key, folder.from, most, folder.path);
     page = co_await reading;
   } else {
     if (fs::is_local_top(folder.id) && folder.from.empty() && is_wanted(folder.path)) {
@@ -180,17 +212,17 @@ Task<Unit> NameWalk::read_folder(Folder folder) {
     page.rows = std::move(here).value_or(RowPage());
   }
   const auto& [rows, is_complete] = page.rows;
-  if (!is_complete && !folder.is_one_row && !rows.empty() && rows.back().first.starts_with(prefix)) {
+  if (!is_complete && !folder.is_one_row && !rows.empty()) {
     left_.push_back(folder);
     left_.back().from = rows.back().first + '\0';
   }
   for (const auto& [sort_key, row] : rows) {
-    if (!sort_key.starts_with(prefix) || (folder.is_one_row && sort_key != folder.from)) break;
+    if (folder.is_one_row && sort_key != folder.from) break;
     ++report_.rows_read;
     key.sort_key = sort_key;
     take_row(folder, key, row, page.origin);
   }
-  if (left_.empty() || left_.back().snapshot != folder.snapshot) seen_.erase(folder.snapshot);
+  if (left_.empty() || left_.back().snapshot) seen_.erase(nullptr);
   co_return Unit{};
 }
 

@@ -1,5 +1,6 @@
 // Lists the files of all volumes, with their snapshots and this host's local folders, and then the keys on this host.
-// A file with several names comes once. Rows are read from the own store where it has them, and else from the cluster.
+// A file with several names comes once, and so does a record that several snapshots share: under the newest one.
+// Rows are read from the own store where it has them, and else from the cluster.
 //
 // A walk for a user begins at one directory, and has only the live files that this user can find by listing. Their
 // paths begin at that directory.
@@ -10,6 +11,7 @@
 #include "cluster/client/client.h"
 #include "daemon/host/copies/census.h"
 #include "fs/format/entry.h"
+#include "fs/past/snapshots.h"
 #include "fs/rows/env.h"
 #include "fs/settle/settle.pb.h"
 
@@ -28,6 +30,8 @@ class NameWalk {
   };
   /// See CountRequest for `path`. The walk notes its progress in `report`, and the places that it leaves out.
   NameWalk(Parts parts, const std::string& path, CountReport& report, Visit visit);
+  NameWalk(const NameWalk&) = delete;  // its index refers to it
+  NameWalk& operator=(const NameWalk&) = delete;
 
   /// Reads one page of rows. Call nothing else until it has ended.
   Task<Unit> step();
@@ -41,10 +45,11 @@ class NameWalk {
   struct Folder {
     fs::DirectoryId id{};
     std::string path;       // without a slash at the end
-    Bytes snapshot = {};    // its partition key
+    std::shared_ptr<const fs::Snapshot> snapshot = {};
     std::string link = {};  // set for the body of a linked file: its name in `path`
     Bytes from = {};
     bool is_one_row = false;  // only the row at `from` is wanted
+    fs::SnapshotMembers unread = {};  // of a snapshot's folder that has been begun
   };
   struct Page {
     RowPage rows;
@@ -55,6 +60,8 @@ class NameWalk {
   void begin_for_user();
   Task<bool> may_list(Folder folder);
   Task<Unit> read_folder(Folder folder);
+  Task<Result<RowPage>> read_pool(Bytes pool, Bytes from, ScanLimit limit);
+  Task<Unit> read_past_folder(Folder folder);
   Task<Unit> read_holders(Folder folder);
   void read_keys();
   void take_row(const Folder& folder, const RowKey& key, const Row& row, Census::Rows origin);
@@ -69,7 +76,9 @@ class NameWalk {
   CountReport& report_;
   const Visit visit_;
   std::vector<Folder> left_;
-  std::map<Bytes, std::set<fs::DirectoryId>> seen_;  // by snapshot
+  std::map<const fs::Snapshot*, std::set<fs::DirectoryId>> seen_;
+  fs::SnapshotIndex index_{std::bind_front(&NameWalk::read_pool, this)};
+  std::map<Bytes, fs::SeenMembers> counted_;  // by pool
   std::set<fs::DirectoryId> local_tops_;
   std::uint16_t key_partition_ = 0;
   Bytes after_key_;

@@ -82,7 +82,7 @@ void History::note_snapshot_row(const RowKey& key, const Row& row) {
   has_forgotten_ |= is_due || record.is_gap();
   if (!is_due) return;
   ++to_sweep_[directory].turn;
-  to_sweep_[directory].snapshots.insert(key.partition_key);
+  to_sweep_[directory].pools.insert(key.partition_key);
 }
 
 Result<void> History::apply(Batch& batch, const std::vector<Row>& replaced, std::int64_t wall_ns,
@@ -322,7 +322,7 @@ void History::purge() {
   if (Batch batch; std::exchange(table_.sums().owes_purge, owes) != owes) (void)table_.commit(batch);
 }
 
-bool History::is_forgotten(const fs::DirectoryId& directory, const fs::PastVersion& record, ByteView snapshot) const {
+bool History::is_forgotten(const fs::DirectoryId& directory, const fs::PastVersion& record, ByteView pool) const {
   if (orders_.empty() || !has_orders({directory, record.name})) return false;
   // Records without content stay, so that a restore knows what is missing.
   const auto& value = record.version.value;
@@ -332,16 +332,16 @@ bool History::is_forgotten(const fs::DirectoryId& directory, const fs::PastVersi
   const auto covers = [&](const std::string& name) {
     const auto found = orders_.find({directory, name});
     return found != orders_.end() && std::ranges::any_of(found->second, [&](const auto& one) {
-             return one.second.covers(record, own) && (snapshot.empty() || one.second.has_missed(snapshot));
+             return one.second.covers(record, own) && (pool.empty() || one.second.has_missed(pool, record.stamp));
            });
   };
   return covers(record.name) || covers("");
 }
 
-bool History::has_missed(const fs::DirectoryId& directory, ByteView snapshot) const {
+bool History::has_missed(const fs::DirectoryId& directory, ByteView pool, std::uint64_t serial) const {
   const auto found = orders_.find({directory, ""});
   return found != orders_.end() &&
-         std::ranges::any_of(found->second, [&](const auto& one) { return one.second.has_missed(snapshot); });
+         std::ranges::any_of(found->second, [&](const auto& one) { return one.second.has_missed(pool, serial); });
 }
 
 Result<void> History::obey_orders() {

@@ -65,13 +65,13 @@ class History {
   /// Drops what the known orders cover, and leaves the rest of a large folder to trim(). An error in one directory does
   /// not stop the others.
   Result<void> obey_orders();
-  /// Whether an order covers `record`. With the partition key of a `snapshot`, only orders that have missed it count.
-  bool is_forgotten(const fs::DirectoryId& directory, const fs::PastVersion& record, ByteView snapshot = {}) const;
-  /// Whether the directory has such an order.
-  bool has_missed(const fs::DirectoryId& directory, ByteView snapshot) const;
+  /// Whether an order covers `record`. For a record in a `pool`, only orders that have missed it count.
+  bool is_forgotten(const fs::DirectoryId& directory, const fs::PastVersion& record, ByteView pool = {}) const;
+  /// Whether the directory has such an order for the snapshot with this Snapshot::serial.
+  bool has_missed(const fs::DirectoryId& directory, ByteView pool, std::uint64_t serial) const;
   struct Sweep {
     std::uint64_t turn = 0;     // rises with each new reason
-    std::set<Bytes> snapshots;  // that are known to need it; their rows may arrive before they are listed
+    std::set<Bytes> pools;      // that are known to need it; their rows may arrive before they are listed
   };
   /// Returns the directories in which a snapshot may have forgotten versions. The purge waits for these.
   const std::map<fs::DirectoryId, Sweep>& to_sweep() const { return to_sweep_; }

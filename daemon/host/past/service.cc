@@ -195,17 +195,25 @@ std::vector<fs::DirectoryName> PastService::way_to(const fs::DirectoryId& id) co
 Task<Result<Unit>> PastService::sweep_snapshots() {
   const auto due = history_.to_sweep();
   fs::Snapshots snapshots(client_, env_);
-  auto all = co_await snapshots.list(std::nullopt);
+  std::vector<fs::Snapshot> removed;
+  auto all = co_await snapshots.list(std::nullopt, &removed);
   if (!all) co_return pass(std::move(all));
+  all->insert(all->end(), removed.begin(), removed.end());
+  std::map<Bytes, std::uint64_t> last_serials;  // by pool
+  for (const auto& one : *all) {
+    auto& last = last_serials[fs::pool_of(one.key)];
+    last = std::max(last, one.serial);
+  }
   for (const auto& next : due) {
-    auto keys = next.second.snapshots;
-    for (const auto& one : *all) keys.insert(one.key);
-    for (const auto& key : keys) {
-      if (!history_.has_missed(next.first, key)) continue;
+    auto pools = next.second.pools;
+    for (const auto& [pool, serial] : last_serials) {
+      if (history_.has_missed(next.first, pool, serial)) pools.insert(pool);
+    }
+    for (const auto& pool : pools) {
       const fs::Snapshots::Choice is_meant = [&](const fs::DirectoryId& directory, const fs::PastVersion& record) {
-        return history_.is_forgotten(directory, record, key);
+        return history_.is_forgotten(directory, record, pool);
       };
-      auto done = co_await snapshots.forget(key, is_meant, next.first);
+      auto done = co_await snapshots.forget(pool, is_meant, next.first);
       if (!done) co_return pass(std::move(done));
     }
     history_.swept(next.first, next.second.turn);

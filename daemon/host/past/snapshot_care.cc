@@ -85,7 +85,19 @@ bool is_news_to_snapshot(const fs::DirectoryId& directory, const fs::PastVersion
   return had_ended && record.version.hlc > last->version.hlc;
 }
 
-bool is_removed_head(const Row& row) { return std::ranges::any_of(row.versions, &Version::tombstone); }
+/// The same for a pool: whether one of its snapshots gains by `record`. Each has some of the records, and all ends.
+bool is_news_to_pool(const fs::DirectoryId& directory, const fs::PastVersion& record,
+                     std::vector<fs::PastVersion> known) {
+  const auto is_end = [](const fs::PastVersion& one) { return one.fate != fs::Fate::kLive; };
+  const auto records = std::ranges::stable_partition(known, is_end);
+  std::vector of_one(known.begin(), records.begin());
+  if (is_news_to_snapshot(directory, record, of_one)) return true;
+  of_one.emplace_back();
+  return std::ranges::any_of(records, [&](fs::PastVersion& one) {
+    of_one.back() = std::move(one);
+    return is_news_to_snapshot(directory, record, of_one);
+  });
+}
 
 }  // namespace
 
@@ -101,14 +113,17 @@ SnapshotCare::SnapshotCare(History& history, Store& store, Client& client, fs::E
 }
 
 void SnapshotCare::note_head(const Bytes& key, const Row& row) {
-  keys_.erase(key);
-  if (row.is_live() && !is_removed_head(row)) keys_.insert(key);
+  const auto pool = fs::pool_of(key);
+  auto& heads = pools_[pool];
+  heads.erase(key);
+  if (fs::snapshot_in(row)) heads.insert(key);
+  if (heads.empty()) pools_.erase(pool);
 }
 
 std::int64_t SnapshotCare::due_ms_of(bool is_own) const { return env_.mono_ms() + (is_own ? 0 : kOthersEndDelayMs); }
 
 void SnapshotCare::changing(const RowKey& key, const Row& before, const Row& after) {
-  if (keys_.empty()) return;
+  if (pools_.empty()) return;
   const auto directory = fs::directory_of(key.partition_key);
   const std::string name(fs::name_of(key.sort_key));
   if (!directory) return;
@@ -134,29 +149,22 @@ void SnapshotCare::changing(const RowKey& key, const Row& before, const Row& aft
 void SnapshotCare::saved(const Batch& batch) {
   for (auto& end : std::exchange(unsaved_, {})) ends_.push_back(std::move(end));
   for (const auto& [key, row] : batch.rows) {
-    if (key.volume != kVolumeHome) continue;
-    if (key.partition_key == fs::kSnapshotsPartition) note_head(key.sort_key, row);
-    ByteView partition = key.partition_key;
-    if (partition.starts_with(fs::kEndsPrefix)) partition.remove_prefix(fs::kEndsPrefix.size());
-    if (!partition.starts_with(fs::kSnapshotPrefix) || !row.is_live()) continue;
-    const RowKey head{kVolumeHome, fs::kSnapshotsPartition, Bytes(partition)};
-    if (!keys_.contains(head.sort_key) && is_removed_head(store_.get(head).value_or(Row{})))
-      strayed_.insert(head.sort_key);
+    if (key.volume == kVolumeHome && key.partition_key == fs::kSnapshotsPartition) note_head(key.sort_key, row);
   }
 }
 
 bool SnapshotCare::take_dropped(const fs::DirectoryId& directory, const fs::PastVersion& record) {
-  if (keys_.empty()) return true;
+  if (pools_.empty()) return true;
   if (ends_.size() >= kMostWaitingEnds / 2) return retry_ms_ != 0;  // a full disk may need the history's room first
   if (auto end = as_end(record)) ends_.push_back({directory, std::move(*end), due_ms_of(/*is_own=*/true)});
   return true;
 }
 
-Result<std::vector<fs::PastVersion>> SnapshotCare::known_at(const Bytes& key, const fs::NamePlace& place,
+Result<std::vector<fs::PastVersion>> SnapshotCare::known_at(const Bytes& pool, const fs::NamePlace& place,
                                                             const fs::Snapshots::Ends& unput) const {
   std::vector<fs::PastVersion> out;
   const auto prefix = fs::prefix_in_snapshot(place);
-  const std::array partitions{key, fs::ends_of(key)};
+  const std::array partitions{pool, fs::ends_of(pool)};
   for (const auto& partition : partitions) {
     for (auto from = prefix; from.starts_with(prefix);) {
       auto page = store_.scan(kVolumeHome, partition, from, {.rows = out.size() + 1});
@@ -172,15 +180,15 @@ Result<std::vector<fs::PastVersion>> SnapshotCare::known_at(const Bytes& key, co
   return out;
 }
 
-Result<void> SnapshotCare::choose(const Bytes& key, const End& end, fs::Snapshots::Ends* unput) const {
+Result<void> SnapshotCare::choose(const Bytes& pool, const End& end, fs::Snapshots::Ends* unput) const {
   const auto& record = end.record;
   const fs::NamePlace place{end.directory, record.name};
-  auto known = known_at(key, place, *unput);
+  auto known = known_at(pool, place, *unput);
   if (!known) return pass(std::move(known));
-  if (!is_news_to_snapshot(end.directory, record, *known)) return {};
+  if (!is_news_to_pool(end.directory, record, std::move(*known))) return {};
   if (const auto id = entry_of_end(record).body) {
     const fs::NamePlace body{*id, fs::kBodyName};
-    known = known_at(key, body, *unput);
+    known = known_at(pool, body, *unput);
     if (!known) return pass(std::move(known));
     if (known->empty()) return {};
   }
@@ -195,38 +203,32 @@ Result<void> SnapshotCare::choose(const Bytes& key, const End& end, fs::Snapshot
 }
 
 Task<Result<Unit>> SnapshotCare::work() {
-  if (!strayed_.empty()) {
-    const auto key = strayed_.extract(strayed_.begin()).value();
-    auto done = co_await snapshots_.remove_rows(key);
-    if (!done) strayed_.insert(key);
-    co_return done;
-  }
-  if (pass_.keys.empty()) {
+  if (pass_.pools.empty()) {
     const auto is_later = [now_ms = env_.mono_ms()](const End& end) { return end.due_ms > now_ms; };
     const auto last = ends_.begin() + std::min(std::ssize(ends_), kEndLookupsAtOnce);
-    pass_ = {keys_, std::find_if(ends_.begin(), last, is_later) - ends_.begin()};
+    pass_.ends = std::find_if(ends_.begin(), last, is_later) - ends_.begin();
+    for (const auto& [pool, heads] : pools_) pass_.pools.insert(pool);
   }
   // A put lets the daemon's loop go on. Without one, the next tick continues the pass.
-  for (std::ptrdiff_t lookups = 0; !pass_.keys.empty() && lookups < kEndLookupsAtOnce;) {
-    const auto key = *pass_.keys.begin();
+  for (std::ptrdiff_t lookups = 0; !pass_.pools.empty() && lookups < kEndLookupsAtOnce;) {
+    const auto pool = *pass_.pools.begin();
     fs::Snapshots::Ends chosen;
-    // A removed snapshot gets nothing, so a damaged one holds up the others only until then.
-    for (std::ptrdiff_t i = 0; i < pass_.ends && keys_.contains(key); ++i) {
-      auto looked = choose(key, ends_.begin()[i], &chosen);
+    // A pool without snapshots gets nothing, so a damaged one holds up the others only until then.
+    for (std::ptrdiff_t i = 0; i < pass_.ends && pools_.contains(pool); ++i) {
+      auto looked = choose(pool, ends_.begin()[i], &chosen);
       if (!looked) co_return pass(std::move(looked));
     }
-    auto done = co_await snapshots_.put_ends(key, chosen);
+    auto done = co_await snapshots_.put_ends(pool, chosen);
     if (!done) co_return done;
-    pass_.keys.erase(key);
+    pass_.pools.erase(pool);
     lookups = chosen.empty() ? lookups + pass_.ends : 0;
   }
-  if (pass_.keys.empty()) ends_.erase(ends_.begin(), ends_.begin() + pass_.ends);
+  if (pass_.pools.empty()) ends_.erase(ends_.begin(), ends_.begin() + pass_.ends);
   co_return Unit{};
 }
 
 bool SnapshotCare::is_due() const {
-  if (is_working_ || (ends_.empty() && strayed_.empty())) return false;
-  return env_.mono_ms() >= std::max(retry_ms_, strayed_.empty() ? ends_.front().due_ms : 0);
+  return !is_working_ && !ends_.empty() && env_.mono_ms() >= std::max(retry_ms_, ends_.front().due_ms);
 }
 
 void SnapshotCare::tick() {

@@ -1,5 +1,4 @@
-// Puts the ends of the files that snapshots have (fs/past/snapshots.h), and removes the rows that arrive for a snapshot
-// which has been removed.
+// Puts the ends of the files that snapshots have (fs/past/snapshots.h).
 //
 // An end is taken from the change of its row, so it needs no history. It waits in memory, and the snapshot may arrive
 // later. So each host puts the ends that it finds missing, and looks once more when its history drops the record.
@@ -38,11 +37,11 @@ class SnapshotCare : public Service {
   void note_head(const Bytes& key, const Row& row);
   bool take_dropped(const fs::DirectoryId& directory, const fs::PastVersion& record);
   std::int64_t due_ms_of(bool is_own) const;
-  /// Returns the records and ends that a snapshot has of one row, with those of `unput`.
-  Result<std::vector<fs::PastVersion>> known_at(const Bytes& key, const fs::NamePlace& place,
+  /// Returns the records and ends that a pool has of one row, with those of `unput`.
+  Result<std::vector<fs::PastVersion>> known_at(const Bytes& pool, const fs::NamePlace& place,
                                                 const fs::Snapshots::Ends& unput) const;
-  /// Adds `end` to `unput` if it tells the snapshot something new about one of its files.
-  Result<void> choose(const Bytes& key, const End& end, fs::Snapshots::Ends* unput) const;
+  /// Adds `end` to `unput` if it tells a snapshot something new about one of its files.
+  Result<void> choose(const Bytes& pool, const End& end, fs::Snapshots::Ends* unput) const;
   Task<Result<Unit>> work();
 
   History& history_;
@@ -50,12 +49,11 @@ class SnapshotCare : public Service {
   Client& client_;
   fs::Env& env_;
   fs::Snapshots snapshots_{client_, env_};
-  std::set<Bytes> keys_;     // of the snapshots whose heads are here
-  std::set<Bytes> strayed_;  // of removed ones that have got rows
+  std::map<Bytes, std::set<Bytes>> pools_;  // each with the keys of its heads here, at least one
   std::vector<End> unsaved_;
   std::deque<End> ends_;
   struct {
-    std::set<Bytes> keys;     // of the snapshots that are still to get
+    std::set<Bytes> pools;    // that are still to get
     std::ptrdiff_t ends = 0;  // so many of the first ends_, all in few puts
   } pass_;
   std::int64_t retry_ms_ = 0;  // 0 unless the last work has failed

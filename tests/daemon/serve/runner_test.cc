@@ -73,6 +73,7 @@ class FakeStore : public Store {
   LeafSums leaf_sums(ItemKind, std::uint16_t) const override { return {}; }
   Result<TreeRefPage> tree_refs(ByteView, ByteView, std::size_t) const override { return TreeRefPage{}; }
   StoreUsage usage() const override { return {}; }
+  std::unique_ptr<const RowReader> freeze_rows() const override { return nullptr; }
 };
 
 Effect save(std::uint64_t origin, const std::string& key) {

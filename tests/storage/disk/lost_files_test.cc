@@ -69,6 +69,16 @@ class LostFiles : public testing::Test {
   std::map<RowKey, Row> rows;
 };
 
+TEST_F(LostFiles, APurgeWaitsForFrozenRows) {
+  const auto store = open_rocks(path);
+  auto frozen = store->freeze_rows();
+  EXPECT_EQ(store->purge_obstacles().size(), 1U);
+  EXPECT_FALSE(purge_and_wait(*store, Store::PurgeOf::kAll));
+  frozen.reset();
+  EXPECT_TRUE(store->purge_obstacles().empty());
+  EXPECT_TRUE(purge_and_wait(*store, Store::PurgeOf::kAll));
+}
+
 TEST_F(LostFiles, ASoundDatabaseIsReadAsRocksDBReadsIt) {
   EXPECT_TRUE(OfflineStore::open(path).value()->files().is_sound());
   EXPECT_EQ(salvaged_rows(), rows.size());

@@ -25,7 +25,7 @@ TEST(OlderFormat, RowsWithoutDigestsCountInTheSums) {
   write_file(path + "/FORMAT", "kinfs data 2\n");
 
   const auto store = open_rocks(path);
-  EXPECT_EQ(read_file(path + "/FORMAT"), "kinfs data 6\n");
+  EXPECT_EQ(read_file(path + "/FORMAT"), "kinfs data 7\n");
   for (std::uint64_t i = 1; i < kTheirRows; ++i) {
     EXPECT_EQ(*store->get(key(i)), sample_row(i, "old"));
     for (const std::string value : {"new", "newer"}) {

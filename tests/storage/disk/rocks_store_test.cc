@@ -259,9 +259,9 @@ TEST(RocksStore, AnotherFormatIsRefused) {
   const TempDirectory tmp;
   const std::string path = tmp / "data";
   open_rocks(path);
-  EXPECT_EQ(read_file(path + "/FORMAT"), "kinfs data 6\n");
+  EXPECT_EQ(read_file(path + "/FORMAT"), "kinfs data 7\n");
   for (const std::string text :
-       {"kinfs data 7\n", "kinfs data 1\n", "kinfs data \n", "kinfs data 3", "something\n", ""}) {
+       {"kinfs data 8\n", "kinfs data 1\n", "kinfs data \n", "kinfs data 3", "something\n", ""}) {
     stdfs::remove(path + "/FORMAT");
     write_file(path + "/FORMAT", text);
     EXPECT_EQ(refused(path).code, Errc::kFormat) << text;

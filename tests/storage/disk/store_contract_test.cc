@@ -91,6 +91,21 @@ TEST_P(StoreContract, AbsentIsEmpty) {
   EXPECT_TRUE(store().apply({}).has_value());
 }
 
+TEST_P(StoreContract, FrozenRowsStayAsTheyWere) {
+  const auto first = sample_row(1, "first");
+  put("p", "changed", first);
+  put("p", "erased", first);
+  const auto stat = store().stat(kVolume, "p").value();
+  const auto frozen = store().freeze_rows();
+  put("p", "changed", sample_row(2, "second"));
+  put("p", "new", sample_row(3, "new"));
+  apply({.erase_rows = {{kVolume, "p", "erased"}}});
+  EXPECT_EQ(frozen->get({kVolume, "p", "changed"}).value(), first);
+  EXPECT_EQ(names(frozen->scan(kVolume, "p", "", {}).value()), (std::vector<Bytes>{"changed", "erased"}));
+  EXPECT_EQ(frozen->stat(kVolume, "p").value(), stat);
+  EXPECT_EQ(names(scan("p")), (std::vector<Bytes>{"changed", "new"}));
+}
+
 TEST_P(StoreContract, HintsAreCounted) {
   Batch batch;
   batch.add_hints = {hint(2, 1, "a"), hint(2, 2, "b"), hint(2, 3, "a"), hint(3, 4, "a")};

@@ -10,6 +10,7 @@
 #include "daemon/host/past/history.h"
 #include "daemon/host/past/return_log.h"
 #include "daemon/host/past/snapshot_care.h"
+#include "daemon/host/past/snapshot_collector.h"
 #include "daemon/host/rows_before.h"
 #include "fs/format/keys.h"
 #include "fs/format/tops.h"
@@ -33,25 +34,54 @@ class HostsWithHistory : public LateEdits {
     for (auto& one : keepers_) {
       one.returns.emplace(one.disk, one.mount.client, one.mount.env, [this](const RowKey&, NodeId) { return reaped; });
       one.care.emplace(one.history, one.disk, one.mount.client, one.mount.env);
+      const auto pool = pool_of_host(one.mount.client.host_id());
+      const auto collects = [this, pool](const Bytes& other) { return other == pool || !is_pool_of_member(other); };
+      one.collector.reset();
+      one.instants.emplace(
+          one.disk, one.mount.client, one.mount.env,
+          daemon::Instants::Hooks{[](std::int64_t) { return std::vector<std::string>(); }, [](Shard) { return true; },
+                                  [](NodeId) { return false; }, one.mount.client.host_id()},
+          one.mount.client.next_hlc().value);
+      one.collector.emplace(one.disk, *one.instants, one.mount.client, one.mount.env,
+                            daemon::SnapshotCollector::Hooks{collects, [](std::int64_t) { return true; }});
     }
+  }
+  bool is_pool_of_member(const Bytes& pool) const {
+    return std::ranges::any_of(keepers_,
+                               [&](const Keeper& one) { return pool_of_host(one.mount.client.host_id()) == pool; });
+  }
+  /// Returns the instant that the daemon of `host` has recorded last.
+  Instant instant_of(Mount& host) {
+    auto& keeper = *std::ranges::find(keepers_, &host, [](Keeper& one) { return &one.mount; });
+    Instant out([&keeper](const std::string&, std::vector<std::string> arguments) {
+      return ask_instants(*keeper.instants, std::move(arguments));
+    });
+    MUST(cluster.wait(out.catch_up()));
+    MUST(cluster.wait(out.freeze()));
+    return out;
   }
 
   /// Gives each history the rows that its host has now, and then lets time pass.
   void record(std::int64_t ms = 1000) {
     for (std::size_t host = 0; host < keepers_.size(); ++host) {
-      auto& [mount, disk, history, care, returns] = keepers_[host];
+      auto& [mount, disk, history, care, returns, instants, collector] = keepers_[host];
       Batch batch;
       for (const auto& [key, row] : cluster.rows(host)) {
         if (disk.get(key) != row && (!keeps || keeps(host, key))) batch.rows.emplace_back(key, row);
       }
       for (const auto& [key, row] : batch.rows) {
         care->changing(key, disk.get(key).value(), row);
+        instants->changing(key, disk.get(key).value(), row);
         returns->changing(key, disk.get(key).value(), row);
       }
       returns->add_to(batch);
+      collector->add_to(batch);
       const auto now_ns = mount.env.wall_ns();
       MUST(has_room ? history.apply(batch, daemon::rows_before(disk, batch), now_ns) : disk.apply(batch));
       care->saved(batch);
+      collector->saved(batch);
+      instants->tick();
+      collector->tick();
       history.trim(now_ns);
       if (are_ends_put) care->tick();
       if (are_ends_put) returns->tick();
@@ -137,7 +167,16 @@ class HostsWithHistory : public LateEdits {
     daemon::History history{disk};
     std::optional<daemon::SnapshotCare> care{};
     std::optional<daemon::ReturnLog> returns{};
+    std::optional<daemon::Instants> instants{};
+    std::optional<daemon::SnapshotCollector> collector{};
   };
+
+  static Task<Result<Bytes>> ask_instants(daemon::Instants& instants, std::vector<std::string> arguments) {
+    cluster::Answer out;
+    instants.commands().front().handler({std::move(arguments)},
+                                        [&out](cluster::Answer given) { out = std::move(given); });
+    co_return daemon::to_result(std::move(out));
+  }
 
   Task<Result<Bytes>> ask(Bytes question) { co_return answer(unpack<PastQuestion>(question).value()); }
   /// Stands in for PastService, which needs a node. A listing has one page, with whole values.
