@@ -60,9 +60,7 @@ class Rocks : public Store {
   Result<RowPage> scan(VolumeId volume, ByteView partition_key, ByteView from, ScanLimit limit) const override {
     return rows_->scan(volume, partition_key, from, limit);
   }
-  Result<PartitionStat> stat(VolumeId volume, ByteView partition_key) const override {
-    return rows_->stat(volume, partition_key);
-  }
+  Result<PartitionStat> stat(VolumeId volume, ByteView partition_key) const override;
   std::unique_ptr<const RowReader> freeze_rows() const override { return rows_->freeze(); }
   Result<std::vector<Hint>> hints(NodeId target, std::uint64_t after, std::size_t limit) const override {
     return hints_->hints(target, after, limit);
@@ -373,6 +371,12 @@ Result<Row> Rocks::get(const RowKey& key) const {
   if (!status.ok()) return rocks_fail(status, path());
   items_->saw(at, view(value), writes);
   return decode_row(view(value));
+}
+
+Result<PartitionStat> Rocks::stat(VolumeId volume, ByteView partition_key) const {
+  auto value = read(kStats, row_key_prefix(volume, partition_key));
+  if (!value) return pass(std::move(value));
+  return *value ? decode_stat(**value) : PartitionStat{};
 }
 
 Result<std::optional<BlockLocation>> Rocks::location_of(const BlockKey& key) const {

@@ -80,6 +80,7 @@ class World::Process : private daemon::Platform, private Store {
   Result<TreeRefPage> tree_refs(ByteView prefix, ByteView after, std::size_t limit) const override {
     return disk_.tree_refs(prefix, after, limit);
   }
+  std::unique_ptr<const RowReader> freeze_rows() const override { return disk_.freeze_rows(); }
   Result<PastEntries> past(ByteView prefix, ByteView from, ScanLimit limit) const override {
     return disk_.past(prefix, from, limit);
   }

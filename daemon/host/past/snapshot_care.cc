@@ -57,24 +57,17 @@ std::optional<fs::PastVersion> as_end(fs::PastVersion record) {
 
 /// Whether `record` adds anything to the records and ends that a snapshot has of its row.
 bool is_news_to_snapshot(const fs::DirectoryId& directory, const fs::PastVersion& record,
-                         const std::vector<fs::PastVersion>& known) {
+                         const std::vector<const fs::PastVersion*>& known) {
   const auto facts = fs::facts_of(record.version);
   const auto entry = entry_of_end(record);
-  const auto way_of = [](const fs::PastVersion& one) {
-    return std::tie(one.version.event, one.fate, one.has_unknown_end);
-  };
   const fs::PastVersion* last = nullptr;  // of this file
-  std::size_t ends = 0;
-  for (const auto& one : known) {
-    if (way_of(one) == way_of(record)) return false;
-    ends += one.fate == fs::Fate::kLive ? 0 : 1;
-    const bool is_of_file = facts.is_same_file(fs::facts_of(one.version)) ||
-                            (entry.file_id != fs::FileId{} && entry.file_id == entry_of_end(one).file_id);
-    if (is_of_file && (last == nullptr || last->version.hlc <= one.version.hlc)) last = &one;
+  for (const auto* one : known) {
+    const bool is_of_file = facts.is_same_file(fs::facts_of(one->version)) ||
+                            (entry.file_id != fs::FileId{} && entry.file_id == entry_of_end(*one).file_id);
+    if (is_of_file && (last == nullptr || last->version.hlc <= one->version.hlc)) last = one;
   }
-  if (ends >= fs::kMostEndsOfName) return false;
   if (record.name.empty()) {
-    const auto is_no_later = [&](const fs::PastVersion& one) { return one.version.hlc <= record.version.hlc; };
+    const auto is_no_later = [&](const fs::PastVersion* one) { return one->version.hlc <= record.version.hlc; };
     return known.empty() ? fs::is_top(directory) : std::ranges::any_of(known, is_no_later);
   }
   if (entry.body) return true;  // any name of a linked file may become its last one
@@ -87,14 +80,20 @@ bool is_news_to_snapshot(const fs::DirectoryId& directory, const fs::PastVersion
 
 /// The same for a pool: whether one of its snapshots gains by `record`. Each has some of the records, and all ends.
 bool is_news_to_pool(const fs::DirectoryId& directory, const fs::PastVersion& record,
-                     std::vector<fs::PastVersion> known) {
-  const auto is_end = [](const fs::PastVersion& one) { return one.fate != fs::Fate::kLive; };
-  const auto records = std::ranges::stable_partition(known, is_end);
-  std::vector of_one(known.begin(), records.begin());
+                     const std::vector<fs::PastVersion>& known) {
+  const auto way_of = [](const fs::PastVersion& one) {
+    return std::tie(one.version.event, one.fate, one.has_unknown_end);
+  };
+  std::vector<const fs::PastVersion*> of_one, records;
+  for (const auto& one : known) {
+    if (way_of(one) == way_of(record)) return false;
+    (one.fate == fs::Fate::kLive ? records : of_one).push_back(&one);
+  }
+  if (of_one.size() >= fs::kMostEndsOfName) return false;
   if (is_news_to_snapshot(directory, record, of_one)) return true;
   of_one.emplace_back();
-  return std::ranges::any_of(records, [&](fs::PastVersion& one) {
-    of_one.back() = std::move(one);
+  return std::ranges::any_of(records, [&](const fs::PastVersion* one) {
+    of_one.back() = one;
     return is_news_to_snapshot(directory, record, of_one);
   });
 }
@@ -160,9 +159,11 @@ bool SnapshotCare::take_dropped(const fs::DirectoryId& directory, const fs::Past
   return true;
 }
 
-Result<std::vector<fs::PastVersion>> SnapshotCare::known_at(const Bytes& pool, const fs::NamePlace& place,
-                                                            const fs::Snapshots::Ends& unput) const {
-  std::vector<fs::PastVersion> out;
+Result<std::vector<fs::PastVersion>*> SnapshotCare::known_at(const Bytes& pool, const fs::NamePlace& place,
+                                                             Choice* choice) const {
+  const auto [known, is_new] = choice->known.try_emplace(place);
+  auto& out = known->second;
+  if (!is_new) return &out;
   const auto prefix = fs::prefix_in_snapshot(place);
   const std::array partitions{pool, fs::ends_of(pool)};
   for (const auto& partition : partitions) {
@@ -171,35 +172,36 @@ Result<std::vector<fs::PastVersion>> SnapshotCare::known_at(const Bytes& pool, c
       if (!page) return pass(std::move(page));
       for (const auto& [at, row] : page->rows) {
         if (auto found = at.starts_with(prefix) ? fs::record_in_snapshot(at, row) : std::nullopt)
-          out.push_back(std::move(found->second));
+          out.emplace_back(std::move(found->second)).abridge();
       }
       from = page->complete || page->rows.empty() ? Bytes() : page->rows.back().first + '\0';
     }
   }
-  for (auto it = unput.lower_bound(place); it != unput.end() && it->first == place; ++it) out.push_back(it->second);
-  return out;
+  return &out;
 }
 
-Result<void> SnapshotCare::choose(const Bytes& pool, const End& end, fs::Snapshots::Ends* unput) const {
+Result<void> SnapshotCare::choose(const Bytes& pool, const End& end, Choice* choice) const {
+  const auto add = [&](const fs::NamePlace& at, const fs::PastVersion& one) {
+    choice->unput.emplace(at, one);
+    return known_at(pool, at, choice).map([&one](auto* known) { known->push_back(one); });
+  };
   const auto& record = end.record;
   const fs::NamePlace place{end.directory, record.name};
-  auto known = known_at(pool, place, *unput);
+  auto known = known_at(pool, place, choice);
   if (!known) return pass(std::move(known));
-  if (!is_news_to_pool(end.directory, record, std::move(*known))) return {};
+  if (!is_news_to_pool(end.directory, record, **known)) return {};
   if (const auto id = entry_of_end(record).body) {
-    const fs::NamePlace body{*id, fs::kBodyName};
-    known = known_at(pool, body, *unput);
+    known = known_at(pool, {*id, fs::kBodyName}, choice);
     if (!known) return pass(std::move(known));
-    if (known->empty()) return {};
+    if ((*known)->empty()) return {};
   }
-  unput->emplace(place, record);
-  if (record.fate != fs::Fate::kMoved || record.from.second.empty()) return {};
+  auto added = add(place, record);
+  if (!added || record.fate != fs::Fate::kMoved || record.from.second.empty()) return added;
   auto trace = record;
   trace.name = record.from.second;
   trace.fate = fs::Fate::kTrace;
   trace.from = place;
-  unput->emplace(record.from, std::move(trace));
-  return {};
+  return add(record.from, trace);
 }
 
 Task<Result<Unit>> SnapshotCare::work() {
@@ -212,16 +214,16 @@ Task<Result<Unit>> SnapshotCare::work() {
   // A put lets the daemon's loop go on. Without one, the next tick continues the pass.
   for (std::ptrdiff_t lookups = 0; !pass_.pools.empty() && lookups < kEndLookupsAtOnce;) {
     const auto pool = *pass_.pools.begin();
-    fs::Snapshots::Ends chosen;
+    Choice chosen;
     // A pool without snapshots gets nothing, so a damaged one holds up the others only until then.
     for (std::ptrdiff_t i = 0; i < pass_.ends && pools_.contains(pool); ++i) {
       auto looked = choose(pool, ends_.begin()[i], &chosen);
       if (!looked) co_return pass(std::move(looked));
     }
-    auto done = co_await snapshots_.put_ends(pool, chosen);
+    auto done = co_await snapshots_.put_ends(pool, chosen.unput);
     if (!done) co_return done;
     pass_.pools.erase(pool);
-    lookups = chosen.empty() ? lookups + pass_.ends : 0;
+    lookups = chosen.unput.empty() ? lookups + pass_.ends : 0;
   }
   if (pass_.pools.empty()) ends_.erase(ends_.begin(), ends_.begin() + pass_.ends);
   co_return Unit{};

@@ -37,11 +37,15 @@ class SnapshotCare : public Service {
   void note_head(const Bytes& key, const Row& row);
   bool take_dropped(const fs::DirectoryId& directory, const fs::PastVersion& record);
   std::int64_t due_ms_of(bool is_own) const;
-  /// Returns the records and ends that a pool has of one row, with those of `unput`.
-  Result<std::vector<fs::PastVersion>> known_at(const Bytes& pool, const fs::NamePlace& place,
-                                                const fs::Snapshots::Ends& unput) const;
-  /// Adds `end` to `unput` if it tells a snapshot something new about one of its files.
-  Result<void> choose(const Bytes& pool, const End& end, fs::Snapshots::Ends* unput) const;
+  /// The work for one pool in one pass.
+  struct Choice {
+    fs::Snapshots::Ends unput;
+    std::map<fs::NamePlace, std::vector<fs::PastVersion>> known;  // a name may have hundreds, and end as often
+  };
+  /// Returns the records and ends that a pool has of one row, with the unput ones.
+  Result<std::vector<fs::PastVersion>*> known_at(const Bytes& pool, const fs::NamePlace& place, Choice* choice) const;
+  /// Adds `end` to the unput ones if it tells a snapshot something new about one of its files.
+  Result<void> choose(const Bytes& pool, const End& end, Choice* choice) const;
   Task<Result<Unit>> work();
 
   History& history_;

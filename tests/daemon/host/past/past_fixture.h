@@ -56,8 +56,8 @@ class HostsWithHistory : public LateEdits {
     Instant out([&keeper](const std::string&, std::vector<std::string> arguments) {
       return ask_instants(*keeper.instants, std::move(arguments));
     });
-    MUST(cluster.wait(out.catch_up()));
-    MUST(cluster.wait(out.freeze()));
+    EXPECT_TRUE(cluster.wait(out.catch_up()));
+    EXPECT_TRUE(cluster.wait(out.freeze()));
     return out;
   }
 
