@@ -6,6 +6,7 @@
 #include <chrono>
 
 #include "fs/mount/kept_ids.h"
+#include "storage/base/whole_file.h"
 
 namespace kinfs::fs {
 namespace {
@@ -30,8 +31,11 @@ std::int64_t steady_now_us() {
 
 }  // namespace
 
-LiveIds::LiveIds(std::string socket, IdMap options)
-    : socket_(std::move(socket)), options_(std::move(options)), people_files_(people_files(socket_)) {}
+LiveIds::LiveIds(std::string socket, IdMap options, std::string accounts_file)
+    : socket_(std::move(socket)),
+      accounts_file_(std::move(accounts_file)),
+      options_(std::move(options)),
+      people_files_(people_files(socket_)) {}
 
 /// Call it with the mutex. A stamp comes before the reading, so a change between the two is read again.
 void LiveIds::read_accounts(bool has_other_people) {
@@ -40,7 +44,7 @@ void LiveIds::read_accounts(bool has_other_people) {
   auto stamp = people_ ? stamp_of_files(std::array{kUsersFile, kGroupsFile}) : "";
   if (std::exchange(accounts_stamp_, stamp) == stamp && !has_other_people) return;
   auto map = options_;
-  if (people_) map.go_by_names(*people_, Accounts::of_this_machine());
+  if (people_) map.go_by_names(*people_, other_accounts_ ? *other_accounts_ : Accounts::of_this_machine());
   if (map == maps_.back()) return;
   present_ = &maps_.emplace_back(std::move(map));
   has_changed_ = true;
@@ -48,6 +52,12 @@ void LiveIds::read_accounts(bool has_other_people) {
 
 Result<void> LiveIds::refresh() {
   const std::lock_guard lock(mutex_);
+  if (!accounts_file_.empty() && !other_accounts_) {
+    constexpr std::size_t kMostAccountBytes = 4 << 20;
+    auto listed = read_whole_file(accounts_file_, kMostAccountBytes).and_then(People::parse);
+    if (!listed) return pass(std::move(listed));
+    other_accounts_ = std::move(listed->bound);
+  }
   const auto stamp = stamp_of_files(people_files_);
   auto people =
       std::exchange(people_stamp_, stamp) == stamp ? Result<std::optional<People>>(people_) : kept_people(socket_);

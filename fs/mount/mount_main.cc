@@ -473,7 +473,7 @@ int serve(const Options& options, Launch launch, const Shift& shift, const Repla
     spdlog::error("{}; the directory is unmounted", shift.died);
     return kDone;
   }
-  if (const auto read = mount.ids.emplace(options.socket, options.ids).refresh(); !read && !refusal)
+  if (const auto read = mount.ids.emplace(options.socket, options.ids, options.accounts).refresh(); !read && !refusal)
     refusal = Refusal{kRefused, read.error().text};
   if (!refusal) refusal = begin(options, mount, shift);
   if (refusal) {
@@ -587,6 +587,7 @@ int main_of(int argc, char** argv) {
   };
   absolute(options.socket);
   absolute(options.log);
+  absolute(options.accounts);
   absolute(options.pidfile);
   if (options.foreground) return serve_guarded(options, Launch(-1));
   return launch(options);

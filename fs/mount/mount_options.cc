@@ -22,6 +22,7 @@ constexpr const char* kUsageText =
     "  client=HEX    identity of this mount, up to 16 hexadecimal digits (a new one at each start)\n"
     "  host_id=HEX   show the own folders and files of the host with this id; for kinfs new-key\n"
     "  instant=HEX   show that instant of the daemon, read-only; for kinfs backup\n"
+    "  accounts=FILE show owners by the numbers of another machine's accounts; for kinfs backup --restore\n"
     "  pidfile=FILE  gets the number of the process that serves\n"
     "  log=FILE      (the system's log; with -f: standard error)\n"
     "  wait=SECONDS  for a kinfsd that is not there yet (30 for mount(8) and fstab, else 0)\n"
@@ -51,11 +52,12 @@ std::optional<Refusal> take_option(const std::string& word, Options& out) {
   const auto name = word.substr(0, equals);
   const auto value = equals == std::string::npos ? std::string() : word.substr(equals + 1);
   const bool has_value = !value.empty();
-  std::string* target = name == "socket"    ? &out.socket
-                        : name == "host"    ? &out.host
-                        : name == "pidfile" ? &out.pidfile
-                        : name == "log"     ? &out.log
-                                            : nullptr;
+  std::string* target = name == "socket"     ? &out.socket
+                        : name == "host"     ? &out.host
+                        : name == "pidfile"  ? &out.pidfile
+                        : name == "log"      ? &out.log
+                        : name == "accounts" ? &out.accounts
+                                             : nullptr;
   if (target != nullptr) {
     if (!has_value) return Refusal{kUsage, fmt::format("option {} needs a value: {}=...", name, name)};
     *target = value;

@@ -23,6 +23,7 @@ struct Options {
   std::string host;
   std::string pidfile;
   std::string log;
+  std::string accounts;  // a file with People::text(); empty: those of this machine
   std::optional<std::uint64_t> client, host_id, instant;
   std::vector<std::string> kernel;
   IdMap ids;
