@@ -10,6 +10,7 @@
 
 #include "daemon/base/usage.h"
 #include "daemon/cli/backup/all_shares.h"
+#include "daemon/cli/backup/restore_shares.h"
 #include "daemon/cli/common/instances.h"
 #include "daemon/cli/common/session.h"
 #include "daemon/cli/desktop/sleep_hook.h"
@@ -373,7 +374,7 @@ void add_web(CLI::App& app, Words& w, Run& run) {
 
 void add_backup(CLI::App& app, Words& w, Run& run) {
   auto* b = app.add_subcommand("backup", "save all shared directories with restic; exit 1 when a file is missing");
-  b->add_option("REPOSITORY", w.backup.repository, "a folder, sftp:USER@HOST:/PATH or s3:URL (default: the daily one)")
+  b->add_option("REPOSITORY", w.backup.repository, "a folder, sftp:USER@HOST:/PATH or s3:URL (default: the daily ones)")
       ->check(is_word);
   b->add_flag("--daily", w.backup.is_daily,
               "repeat it each day, and let the status ask for attention if it is overdue");
@@ -386,20 +387,25 @@ void add_backup(CLI::App& app, Words& w, Run& run) {
   b->add_flag_callback(
        "--no-thin", [&] { w.backup.thins = false; }, "let it keep all, and check nothing")
       ->excludes("--thin");
-  b->add_flag("--restore", w.backup.restores, "fill a new, empty cluster from the last good backup")
+  b->add_flag("--restore", w.backup.restores, "bring all shares back on a new machine, from the last good backup")
       ->excludes("--daily", "--new", "--thin", "--no-thin");
   b->add_option("--from", w.backup.snapshot, "the backup with this id, instead of the last one")
       ->check(is_word)
       ->needs("--restore");
-  b->add_flag("--keep-numbers", w.backup.keeps_numbers, "restore owners as numbers, although other logins have them")
+  b->add_flag("--keep-numbers", w.backup.keeps_numbers, "restore owners by their numbers, not by their login names")
       ->needs("--restore");
-  b->add_flag("--stop", w.backup.stops, "end the daily backup")
-      ->excludes("REPOSITORY", "--daily", "--password-file", "--new", "--thin", "--no-thin", "--restore");
+  b->add_flag("--stop", w.backup.stops, "end the daily backups, or only that to REPOSITORY")
+      ->excludes("--daily", "--password-file", "--new", "--thin", "--no-thin", "--restore");
   b->add_flag("--confirm", w.backup.confirms, "show that you have a copy of the password that kinfs has made")
       ->excludes("REPOSITORY", "--daily", "--password-file", "--new", "--stop", "--thin", "--no-thin", "--restore");
   b->add_option("--host", w.backup.host, "that of this other host")->check(is_word)->needs("--stop");
-  b->callback(
-      [&] { run = [&] { return w.covers_shares ? backup_all_shares(w.backup) : backup(w.backup, w.socket); }; });
+  b->callback([&] {
+    w.backup.names_share = !w.instance.empty() || !variable_or(kInstanceVariable).empty();
+    run = [&] {
+      if (w.backup.restores && !w.backup.repository.empty()) return restore_shares(w.backup, w.socket);
+      return w.covers_shares ? backup_all_shares(w.backup) : backup(w.backup, w.socket);
+    };
+  });
 }
 
 void add_watch(CLI::App& app, Words& w, Run& run) {

@@ -2,13 +2,15 @@
 import glob
 import json
 import os
+import shutil
+import subprocess
 
 import backup
 import lab as e2e
 from backup import FILL, PASSWORD, REPOSITORY, described
 from hosts import SHARED, Host
-from joining import ATTENTION, DONE, INTERNAL, REFUSED, UNREACHABLE
-from lab import read, write
+from joining import ATTENTION, DONE, INTERNAL, REFUSED, UNREACHABLE, USAGE
+from lab import read, wait_until, write
 
 THINNING = "/etc/kinfs/backup.thinning"
 
@@ -78,6 +80,70 @@ class Thinning(backup.Backups):
         self.assertEqual(len(self.snapshots()), 4)
         self.says(self.host.run("kinfs", "status"), None, "fails its check")
 
+    def test_a_lock_is_no_damage(self) -> None:
+        host = self.host
+        self.backup(host, ATTENTION, options=("--daily", REPOSITORY))
+        holder = f"restic --no-cache -r {REPOSITORY} -p {PASSWORD} backup --stdin"
+        with subprocess.Popen([*host.enter, *holder.split()], stdin=subprocess.PIPE, stdout=subprocess.DEVNULL):
+            wait_until(lambda: os.listdir(host.path(REPOSITORY + "/locks")), 60, "restic has its lock")
+            self.assertNotIn("damaged", self.backup(host, UNREACHABLE, "another program", options=()))
+        # This restic finds a lock only during its check.
+        write(host.path("/srv/restic"), f"""#!/bin/sh
+[ $1 = check ] || exec {shutil.which("restic")} "$@"
+{{ until [ -e /srv/checked ]; do sleep 0.1; done; echo text; }} | {holder} >/dev/null &
+until [ -n "$(ls {REPOSITORY}/locks)" ]; do sleep 0.1; done
+{shutil.which("restic")} "$@"; code=$?; : >/srv/checked; wait; exit $code""")
+        os.chmod(host.path("/srv/restic"), 0o755)
+        self.says(host.run("sh", "-c", "PATH=/srv:$PATH kinfs backup"), DONE, "the next backup checks")
+        self.assertEqual(read(host.path(THINNING)), b"2\n")
+
+    def test_a_disk_that_has_overflowed_recovers(self) -> None:
+        host = self.host
+        host.must("mount", "-o", "remount,size=60m", "/srv/disk")
+        self.backup(host, ATTENTION, options=("--daily", REPOSITORY))
+        write(self.on(host, "film"), os.urandom(70 << 20))
+        self.backup(host, UNREACHABLE, "disk of the backup is full", "earlier backups stay", options=())
+        self.says(host.run("kinfs", "status"), None, "disk of the backup is full")
+        self.assertEqual(self.restic(host, "dump", "--tag=kinfs", "latest", SHARED + "/letter"), "dear")
+        write(self.on(host, "film"), os.urandom(40 << 20))
+        self.backup(host, DONE, options=())
+
+    def test_the_data_of_another_failure_is_not_sent_again(self) -> None:
+        host = self.host
+        self.backup(host, ATTENTION, options=("--daily", REPOSITORY))
+        write(self.on(host, "film"), os.urandom(5 << 20))
+        write(host.path("/srv/restic"), f"""#!/bin/sh
+{shutil.which("restic")} "$@" && [ $1 != backup ]""")
+        os.chmod(host.path("/srv/restic"), 0o755)
+        self.says(host.run("sh", "-c", "PATH=/srv:$PATH kinfs backup"), UNREACHABLE)
+        self.assertRegex(self.backup(host, DONE, options=()), r"; [\d.]+ (KiB|B|bytes) of new data")
+
+    def dailies(self) -> list[str]:
+        return sorted(one["repository"] for one in self.host.status()["backups"] if one["daily"])
+
+    def test_a_second_daily_backup_adds_a_place(self) -> None:
+        host, far = self.host, REPOSITORY + "-far"
+        self.backup(host, ATTENTION, options=("--daily", "--no-thin", REPOSITORY))
+        self.assertEqual(read(host.path("/etc/kinfs/backup.repository")).decode(), REPOSITORY + "\n\n")  # as released
+        self.backup(host, ATTENTION, f"{REPOSITORY} goes on too", options=("--daily", far))
+        self.assertEqual(self.dailies(), [REPOSITORY, far])
+        write(self.on(host, "letter"), "second")
+        self.backup(host, DONE, options=("--scheduled",))
+        for place in REPOSITORY, far:
+            self.assertEqual(self.restic(host, "dump", "latest", SHARED + "/letter", repository=place), "second")
+        self.assertEqual(self.tags(host), [["kinfs"]] * 2)  # only the other place thins
+        host.must("mv", REPOSITORY, "/srv/disk/unplugged")
+        write(self.on(host, "letter"), "third")
+        self.backup(host, UNREACHABLE, "out of reach", options=("--scheduled",))
+        self.assertEqual(self.restic(host, "dump", "latest", SHARED + "/letter", repository=far), "third")
+        self.assertEqual([one["repository"] for one in host.status()["backups"] if one["last_failed"]], [REPOSITORY])
+        self.backup(host, USAGE, "name one", options=("--new",))
+        self.backup(host, DONE, options=("--stop", REPOSITORY))
+        self.assertEqual(self.dailies(), [far])
+        self.backup(host, DONE, options=())
+        self.backup(host, DONE, options=("--stop",))
+        self.backup(host, USAGE, "name a repository", options=())
+
 
 class Refill(backup.Backups):
     COUNT = 2
@@ -87,6 +153,8 @@ class Refill(backup.Backups):
         self.old, self.new = self.hosts.all
         for host in self.hosts.all:
             host.keep_etc_apart()
+            # Further shares have their data beside that of the default one.
+            host.must("sh", "-ec", "mkdir -p /srv/lib/kinfs; mount --bind /srv/lib /var/lib")
             host.must("useradd", "--uid", "4321", "first")
             self.start_cluster(host)
         self.old.must("sh", "-ec", FILL, SHARED)
@@ -169,18 +237,58 @@ class Refill(backup.Backups):
         self.restore(b"", DONE, options=("--from", old))
         self.assertIn("film", os.listdir(self.on(self.new, "")))
 
+    def add_shares(self, host: Host, *names: str) -> None:
+        for name in names:
+            host.must("sh", "-ec", "kinfs share create $0 /srv/$0", name)
+
     def test_no_share_gets_the_files_of_another_one(self) -> None:
         for host in self.hosts.all:
-            host.must("kinfs", "share", "create", "team", "/srv/team", "--data-dir", "/srv/team-data")
-        self.restore(self.move_the_disk(), REFUSED, "another share", "share-team", options=("--share", "team"))
-        self.assertEqual(os.listdir(self.new.path("/srv/team")), [])
-
-    def test_no_file_goes_to_another_person(self) -> None:
+            self.add_shares(host, "team")
         password = self.move_the_disk()
-        self.new.must("usermod", "--login", "second", "first")
-        self.restore(password, REFUSED, "the user first had the number 4321; here second has 4321")
+        shutil.rmtree(self.new.path(REPOSITORY + "/share-team"))
+        self.restore(password, REFUSED, "another share", "share-team", options=("--share", "team"))
+        self.restore(b"", ATTENTION, "has no backup of it")
+        self.assertEqual(os.listdir(self.new.path("/srv/team")), [])
+        self.assertIn("film", os.listdir(self.on(self.new, "")))
+
+    def test_one_command_restores_all_shares(self) -> None:
+        self.add_shares(self.old, "team", "club", "ended")
+        self.old.must("sh", "-ec", """kinfs share create large /srv/large --data-dir /srv/large-data
+            for name in team club ended large; do echo $name >/srv/$name/file; done""")
+        self.backup(self.old, DONE)
+        self.old.must("kinfs", "share", "remove", "ended", "--yes")
+        password = self.move_the_disk()
+        self.new.must("kinfs", "reset", "--yes")
+        self.add_shares(self.new, "team")
+        self.restore(password, ATTENTION, "--share large --mount /srv/large --data-dir /srv/large-data")
+        self.assertEqual(self.new.must("cat", "/srv/team/file", "/srv/club/file"), "team\nclub\n")
+        self.assertEqual(described(self.on(self.new, "")), described(self.on(self.old, "")))
+        self.assertNotIn("ended", self.new.must("kinfs", "share", "list"))
+        self.add_shares(self.new, "large")
+        self.restore(b"", DONE, options=("--share", "large"))
+        self.assertEqual(self.new.must("cat", "/srv/large/file"), "large\n")
+
+    def test_owners_go_by_their_login_names(self) -> None:
+        self.old.must("sh", "-ec", f"""cd {SHARED}; useradd -u 4322 second; useradd -u 4323 third; useradd -u 4324 late
+            for name in first second third late; do install -m 600 -o $name -g $name /dev/null $name; done
+            install -o 4400 /dev/null nameless; setfacl -m u:second:r,g:late:r film""")
+        self.new.must("sh", "-ec", """usermod -u 4322 first; groupmod -g 4322 first
+            useradd -u 4323 second; useradd -u 4321 third; useradd -u 4324 stranger""")
+        self.restore(self.move_the_disk(), DONE, "the user late")
+        self.assertEqual(self.new.must("find", SHARED, "-user", "stranger", "-o", "-group", "stranger"), "")
+        self.new.must("useradd", "-u", "5000", "late")
+        owners = f"cd {SHARED}; stat -c '%n %U %G' first second third late; stat -c %u nameless; getfacl film"
+        wait_until(lambda: self.new.must("sh", "-ec", owners) == self.old.must("sh", "-ec", owners), 10,
+                   lambda: self.new.must("sh", "-ec", owners))
+
+    def test_a_host_that_goes_by_numbers_gives_no_file_to_another_person(self) -> None:
+        self.old.must("chown", "first", SHARED + "/film")
+        password = self.move_the_disk()
+        self.new.must("sh", "-ec", "kinfs people --keep-numbers; usermod --login second first")
+        self.restore(password, REFUSED, "the user first had the number 4321; here second has 4321", "--by-name")
         self.assertEqual(os.listdir(self.on(self.new, "")), [])
         self.restore(b"", DONE, options=("--keep-numbers",))
+        self.assertEqual(os.stat(self.on(self.new, "film")).st_uid, 4321)
 
 
 if __name__ == "__main__":

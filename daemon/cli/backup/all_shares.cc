@@ -4,6 +4,7 @@
 #include <unistd.h>
 
 #include <algorithm>
+#include <map>
 
 #include "daemon/cli/backup/backup_files.h"
 #include "daemon/cli/common/conflict_search.h"
@@ -14,10 +15,10 @@
 namespace kinfs::daemon {
 namespace {
 
-std::string folder_of_share() { return "/share-" + own_instance_name(); }
+BackupFiles files_of_share() { return BackupFiles(absolute_path(usual_socket())); }
 
-std::optional<BackupFiles::Daily> own_daily() {
-  return BackupFiles(absolute_path(usual_socket())).daily().value_or(std::nullopt);
+std::vector<BackupFiles::Daily> own_dailies() {
+  return files_of_share().dailies().value_or(std::vector<BackupFiles::Daily>());
 }
 
 /// Returns the share whose daily backup goes to that place.
@@ -25,16 +26,27 @@ std::optional<std::string> share_with_repository(const std::string& given) {
   const auto repository = checked_repository(given);
   for (const auto& one : instances()) {
     const InstanceScope scope(one.name);
-    if (const auto daily = own_daily(); daily && repository == daily->repository) return one.name;
+    if (repository && files_of_share().daily_to(*repository)) return one.name;
   }
   return std::nullopt;
 }
 
 /// A share keeps the repository that it has had while it was the only one.
-std::string repository_of_share(std::string given) {
-  if (share_with_repository(given).value_or(kDefaultInstance) == own_instance_name()) return given;
-  while (given.ends_with('/')) given.pop_back();
-  return given.ends_with(':') ? given + folder_of_share().substr(1) : given + folder_of_share();
+std::string repository_of_share(const std::string& given) {
+  const auto share = own_instance_name();
+  const auto below = repository_below(given, share);
+  if (share_with_repository(below) == share) return below;
+  return share_with_repository(given).value_or(kDefaultInstance) == share ? given : below;
+}
+
+/// Gives the share of this process a daily backup like `model`, whose repository is that of the machine.
+int add_daily_like(BackupOptions model) {
+  model.repository = repository_of_share(model.repository);
+  if (backup(model, "") == kExitDone) return kExitDone;
+  complain(fmt::format(
+      "the share is set up, but see above for its backup; to try again, run: kinfs backup --share {} --daily {}",
+      own_instance_name(), pasteable(shown_repository(model.repository))));
+  return kExitAttention;
 }
 
 /// The user types a password once, so this takes the first share that waits for one.
@@ -48,11 +60,16 @@ int confirm_first_password(const BackupOptions& options) {
 
 }  // namespace
 
+std::string repository_below(std::string place, const std::string& share) {
+  while (place.ends_with('/')) place.pop_back();
+  return fmt::format("{}{}{}{}", place, place.ends_with(':') ? "" : "/", kShareFolderPrefix, share);
+}
+
 int backup_all_shares(const BackupOptions& options) {
   if (options.confirms) return confirm_first_password(options);
   const auto has_daily = [](const Instance& one) {
     const InstanceScope scope(one.name);
-    return own_daily().has_value();
+    return !own_dailies().empty();
   };
   const bool repeats = options.repository.empty() && !options.stops && std::ranges::any_of(instances(), has_daily);
   bool has_stopped = false, has_tried = false;
@@ -62,7 +79,7 @@ int backup_all_shares(const BackupOptions& options) {
       return kExitDone;
     }
     has_tried = true;
-    if (repeats && !own_daily()) {
+    if (repeats && own_dailies().empty()) {
       complain("it has no daily backup; `kinfs backup --daily REPOSITORY` covers all shares");
       return kExitAttention;
     }
@@ -78,26 +95,24 @@ int backup_all_shares(const BackupOptions& options) {
 }
 
 int extend_daily_backup() {
-  std::optional<BackupFiles::Daily> model;
-  std::optional<bool> thins;
+  std::map<std::string, BackupOptions> models;  // by place
   for (const auto& one : instances()) {
+    if (!models.empty()) break;
     const InstanceScope scope(one.name);
-    if (model || !(model = own_daily())) continue;
-    if (!BackupFiles(absolute_path(usual_socket())).part_to_check()) thins = false;
-    if (const auto own = folder_of_share(); model->repository.ends_with(own))
-      model->repository.resize(model->repository.size() - own.size());
+    for (const auto& daily : own_dailies()) {
+      auto place = daily.repository;
+      if (const auto own = repository_below("", one.name); place.ends_with(own))
+        place.resize(place.size() - own.size());
+      models[place] = {.repository = place, .password_file = daily.password_file, .is_daily = true};
+      if (!files_of_share().part_to_check(daily)) models[place].thins = false;
+    }
   }
-  if (!model || own_daily()) return kExitDone;
-  const auto repository = repository_of_share(model->repository);
+  if (models.empty() || !own_dailies().empty()) return kExitDone;
   fmt::print("this machine makes a daily backup, which now covers this share too\n");
   (void)std::fflush(stdout);
-  if (backup({.repository = repository, .password_file = model->password_file, .is_daily = true, .thins = thins}, "") ==
-      kExitDone)
-    return kExitDone;
-  complain(fmt::format(
-      "the share is set up, but see above for its backup; to try again, run: kinfs backup --share {} --daily {}",
-      own_instance_name(), pasteable(shown_repository(repository))));
-  return kExitAttention;
+  int code = kExitDone;
+  for (const auto& [place, model] : models) code = std::max(code, add_daily_like(model));
+  return code;
 }
 
 }  // namespace kinfs::daemon

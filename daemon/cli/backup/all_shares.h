@@ -6,9 +6,13 @@
 
 namespace kinfs::daemon {
 
+inline constexpr const char* kShareFolderPrefix = "share-";
+/// Returns the repository of `share` in the folder `place`.
+std::string repository_below(std::string place, const std::string& share);
+
 /// Runs backup() in each share, and returns the worst exit code.
 int backup_all_shares(const BackupOptions& options);
-/// Gives the new share of this process a daily backup, if another share has one. Returns the exit code.
+/// Gives the new share of this process the daily backups that another share has. Returns the exit code.
 int extend_daily_backup();
 
 }  // namespace kinfs::daemon

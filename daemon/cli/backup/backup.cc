@@ -62,11 +62,13 @@ class BackupRun {
   std::string password_file() const;
   Result<Restic> open_repository();
   Result<void> create_repository(const Restic& restic, const Error& absent);
-  Result<void> set_up_daily();
+  Result<void> set_up_timer();
+  Result<void> set_up_daily(const Restic& restic);
   void claim_daily(std::int64_t now_ms);
-  Result<void> choose_thinning(const Restic& restic);
+  Result<void> choose_thinning(const Restic& restic, bool is_new);
   Result<Restic::Saved> save(const Restic& restic);
-  Result<void> finish(const Restic& restic, const std::string& snapshot, const Result<void>& checked) const;
+  Result<void> finish(const Restic& restic, const std::string& snapshot) const;
+  Error explained(const Restic& restic, Error error) const;
   void print_success(const Restic::Saved& saved) const;
   Error same_disk_error() const;
   /// Returns whether the cluster has the outcome now, or needs none.
@@ -78,6 +80,7 @@ class BackupRun {
   const std::string repository_;
   const BackupFiles files_{socket_};
   const bool is_on_same_disk_ = repository_.starts_with('/') && share_a_disk(repository_, status_.disk.path);
+  std::optional<BackupFiles::Daily> daily_ = files_.daily_to(repository_);
   std::vector<BackupRecord> records_;
   BackupRecord record_;
   std::string own_tag_;  // of the snapshots that this host may thin; empty: it thins none
@@ -159,9 +162,8 @@ Result<Restic> BackupRun::open_repository() {
   return tl::unexpected(std::move(error));
 }
 
-/// This comes before the first backup, which may take days. If that never ends, the status says so.
-Result<void> BackupRun::set_up_daily() {
-  auto program = files_.set_daily({{repository_, password_file()}}).and_then([] { return find_program("kinfs"); });
+Result<void> BackupRun::set_up_timer() {
+  auto program = find_program("kinfs");
   if (!program) return pass(std::move(program));
   std::vector<std::string> command;
   // These say where a user's files and socket are, and the timer may have other values.
@@ -176,17 +178,37 @@ Result<void> BackupRun::set_up_daily() {
   if (lacks_timer_) {
     for (auto& word : command) word = pasteable(word);
     complain(
-        fmt::format("no systemd runs this host, so there is no timer. Add this line with `crontab -e`:\n  @daily {}",
+        fmt::format("no systemd runs this host, so there is no timer. Add this line with `crontab -e`, unless it is "
+                    "there:\n  @daily {}",
                     fmt::join(command, " ")));
   } else {
     if (auto kept = host->first.keep_backup_timer(command); !kept) return kept;
     fmt::print("A timer repeats this backup each day{}. `{} backup --stop` ends that.\n",
                host->first.is_of_user() ? " while you are logged in" : "", kinfs_command(socket_));
   }
+  return {};
+}
+
+/// This comes before the first backup, which may take days. If that never ends, the status says so.
+Result<void> BackupRun::set_up_daily(const Restic& restic) {
+  const bool is_new = !daily_;
+  auto added = files_.add_daily(repository_, password_file());
+  if (!added) return pass(std::move(added));
+  daily_ = std::move(*added);
+  if (auto done = choose_thinning(restic, is_new).and_then([this] { return set_up_timer(); }); !done) return done;
+  for (const auto& other : files_.dailies().value_or(std::vector<BackupFiles::Daily>())) {
+    if (!is_new || other.suffix == daily_->suffix) continue;
+    fmt::print("The daily backup to {0} goes on too. To end it, run: {1} backup --stop {0}\n",
+               pasteable(shown_repository(other.repository)), kinfs_command(socket_));
+  }
+  // The settings of this host may have been lost, and its records have stayed.
+  auto unset = records_;
+  std::erase_if(unset,
+                [&](const auto& one) { return one.has_lost_its_host(status_) || files_.daily_to(one.repository); });
   claim_daily(cluster::EventLoop::wall_ms());
-  return end_daily_records(socket_, records_, record_.repository)
-      .and_then([this](int /*count*/) { return write_backup_record(socket_, record_); })
-      .and_then([this] { return take_over_daily_backups(socket_, status_); });
+  return end_daily_records(socket_, std::move(unset))
+      .and_then([this](int /*count*/) { return take_over_daily_backups(socket_, status_, record_.repository); })
+      .and_then([this] { return write_backup_record(socket_, record_); });
 }
 
 /// The record may be that of an earlier host with this name.
@@ -195,14 +217,13 @@ void BackupRun::claim_daily(std::int64_t now_ms) {
   record_.daily_key = own_key_in(status_);
 }
 
-/// Call it before set_up_daily(). The tag has the host's key, so a later server with its name thins only its own.
-Result<void> BackupRun::choose_thinning(const Restic& restic) {
+/// A daily backup that `is_new` thins by default. The tag has the host's key, so a later server with its name thins
+/// only its own.
+Result<void> BackupRun::choose_thinning(const Restic& restic, bool is_new) {
   constexpr std::size_t kTagDigits = 12;
-  const auto daily = files_.daily().value_or(std::nullopt);
-  const bool repeats = daily && daily->repository == repository_;
-  if (!repeats && !options_.is_daily) return {};
-  const auto part = files_.part_to_check();
-  if (!options_.thins.value_or(!repeats || part)) return files_.set_part_to_check(std::nullopt);
+  if (!daily_) return {};
+  const auto part = files_.part_to_check(*daily_);
+  if (!options_.thins.value_or(is_new || part)) return files_.set_part_to_check(*daily_, std::nullopt);
   own_tag_ = kOwnTagPrefix + own_key_in(status_).substr(0, kTagDigits);
   if (options_.is_daily || options_.thins) {
     fmt::print(
@@ -211,24 +232,53 @@ Result<void> BackupRun::choose_thinning(const Restic& restic) {
         kinfs_command(socket_));
   }
   return (options_.thins ? restic.adopt(status_.node.name, own_tag_) : Result<void>()).and_then([&] {
-    return files_.set_part_to_check(part.value_or(1));
+    return files_.set_part_to_check(*daily_, part.value_or(1));
   });
 }
 
 /// Thins before the new snapshot counts as good, so that it stays whatever the clock says. The next backup checks the
 /// same part again unless this one is sound.
-Result<void> BackupRun::finish(const Restic& restic, const std::string& snapshot, const Result<void>& checked) const {
-  if (own_tag_.empty()) return restic.mark_good(snapshot);
+Result<void> BackupRun::finish(const Restic& restic, const std::string& snapshot) const {
+  if (own_tag_.empty() || !daily_) return restic.mark_good(snapshot);
+  const int part = files_.part_to_check(*daily_).value_or(1);
+  const auto checked = restic.check(part);
   const auto thinned = checked.and_then([&] { return restic.thin(own_tag_); });
   if (auto marked = restic.mark_good(snapshot); !marked) return marked;
-  auto done = thinned.and_then([&] { return restic.prune(own_tag_); }).and_then([&] {
-    return files_.set_part_to_check(files_.part_to_check().value_or(1) % Restic::kParts + 1);
+  auto done = thinned.and_then([&] {
+    auto pruned = restic.prune(own_tag_, /*is_full=*/false);
+    return pruned || pruned.error().code != Errc::kNoSpace ? pruned : restic.prune(own_tag_, /*is_full=*/true);
   });
-  if (done || done.error().code == Errc::kCancelled) return done;
+  if (done) return files_.set_part_to_check(*daily_, part % Restic::kParts + 1);
+  const auto code = done.error().code;
+  if (code == Errc::kCancelled || code == Errc::kNoSpace) return done;
+  if (code == Errc::kBusy) {
+    complain("note: another program was using the repository, so the next backup checks and thins it");
+    return {};
+  }
   const auto* words = checked ? "the files are saved, but old backups cannot be removed"
                               : "the repository fails its check, so a restore may lack files. If its disk is damaged, "
                                 "begin a backup on another one";
   return fail(Errc::kUnavailable, fmt::format("{}\n{}", words, done.error().text));
+}
+
+/// Puts a lock or a full disk into words, and frees what the failed run has written to that disk. After any other
+/// failure this data stays, so that the next run need not send it again. No good backup ever gives way: the new files
+/// may be the work of a program that has scrambled all the old ones.
+Error BackupRun::explained(const Restic& restic, Error error) const {
+  if (error.code == Errc::kBusy) {
+    return {Errc::kUnavailable,
+            "another program is using the repository, so the backup cannot be finished; run it again when that "
+            "program has ended\n" +
+                error.text};
+  }
+  if (error.code != Errc::kNoSpace) return error;
+  const auto freed = restic.prune(own_tag_, /*is_full=*/true);
+  return {Errc::kUnavailable,
+          fmt::format("the disk of the backup is full. {}. Remove large files from the shared folders, or back up to "
+                      "a larger disk; see A full disk in kinfs-backup(7)\n{}",
+                      freed ? "The earlier backups stay, and the data of this attempt is deleted"
+                            : "The data of this attempt cannot be deleted",
+                      freed ? error.text : freed.error().text)};
 }
 
 Result<Restic::Saved> BackupRun::save(const Restic& restic) {
@@ -236,11 +286,10 @@ Result<Restic::Saved> BackupRun::save(const Restic& restic) {
   auto opened = Session::open(socket_).and_then(
       [&](Session session) { return sources.open(session, status_, socket_, files_.mounts_folder()); });
   if (!opened) return pass(std::move(opened));
-  const auto checked = own_tag_.empty() ? Result<void>() : restic.check(files_.part_to_check().value_or(1));
   for (int attempt = 1;; ++attempt) {
     auto paths = sources.folders();
     const Inventory inventory(paths);
-    const auto list_rules = [&] { return BackupContents::of(sources.folders(), own_key_in(status_)); };
+    const auto list_rules = [&] { return BackupContents::of(sources.folders(), status_); };
     const auto rules = list_rules();
     const auto contents = rules.file_text();
     paths.push_back(absolute_path(files_.mounts_folder()) + "/" + kContentsFile);
@@ -259,7 +308,7 @@ Result<Restic::Saved> BackupRun::save(const Restic& restic) {
     if (saved->unread.empty() && gaps->missed.empty() && has_rules && (gaps->removed.empty() || attempt > 1)) {
       print_paths("These were removed or replaced during the backup, so it lacks them", gaps->removed);
       sources.print_left_out(status_);
-      return finish(restic, saved->snapshot, checked).and_then([&saved] { return saved; });
+      return finish(restic, saved->snapshot).and_then([&saved] { return saved; });
     }
     if (attempt < kBackupAttempts) continue;
     if (saved->unread.empty() && gaps->missed.empty())
@@ -326,9 +375,9 @@ int BackupRun::run() {
     record_ = *own;
   catch_interrupts();
   const auto saved = open_repository().and_then([this](const Restic& restic) {
-    return choose_thinning(restic)
-        .and_then([this] { return options_.is_daily ? set_up_daily() : Result<void>(); })
-        .and_then([&] { return save(restic); });
+    return (options_.is_daily ? set_up_daily(restic) : choose_thinning(restic, /*is_new=*/false))
+        .and_then([&] { return save(restic); })
+        .map_error([&](Error error) { return explained(restic, std::move(error)); });
   });
   if (saved) print_success(*saved);
   const bool is_told = tell_cluster(saved);
@@ -337,25 +386,39 @@ int BackupRun::run() {
   return is_told && !lacks_timer_ && !is_on_same_disk_ ? kExitDone : kExitAttention;
 }
 
-int stop_daily_backup(const std::string& socket, const Status& status, const std::string& host) {
-  bool had_timer = false;
-  if (host == status.node.name) {
-    const BackupFiles files(socket);
-    had_timer = files.daily().value_or(std::nullopt).has_value();
-    const auto own = Launcher::of_host("", socket);
-    auto done = own ? own->first.forget_backup_timer() : Result<void>();
-    if (done) done = files.set_daily(std::nullopt);
-    if (done) done = files.set_part_to_check(std::nullopt);
-    if (!done) return give_up(done.error());
-  }
+/// Removes this host's place `only`, or all of its places, and with the last one the timer. Returns whether it had any.
+Result<bool> remove_daily_places(const std::string& socket, const std::string& only) {
+  const BackupFiles files(socket);
+  auto all = files.dailies();
+  if (!all) return pass(std::move(all));
+  const auto others = std::erase_if(
+      *all, [&only](const auto& one) { return !only.empty() && shown_repository(one.repository) != only; });
+  const auto own = Launcher::of_host("", socket);
+  auto done = own && others == 0 ? own->first.forget_backup_timer() : Result<void>();
+  for (const auto& one : *all) done = done.and_then([&] { return files.remove_daily(one); });
+  return done.map([&all] { return !all->empty(); });
+}
+
+int stop_daily_backup(const BackupOptions& options, const std::string& socket, const Status& status) {
+  const auto host = options.host.empty() ? status.node.name : options.host;
+  const auto only = options.repository.empty()
+                        ? std::string()
+                        : shown_repository(checked_repository(options.repository).value_or(options.repository));
+  const auto had_timer = host == status.node.name ? remove_daily_places(socket, only) : Result<bool>(false);
+  if (!had_timer) return give_up(had_timer.error());
   const auto ended = read_backup_records(socket, host).and_then([&](std::vector<BackupRecord> records) {
-    return end_daily_records(socket, std::move(records), "");
+    std::erase_if(records, [&only](const BackupRecord& one) { return !only.empty() && one.repository != only; });
+    return end_daily_records(socket, std::move(records));
   });
   if (!ended) return give_up(ended.error());
-  if (*ended == 0 && !had_timer)
-    return give_up({Errc::kNotFound, printable(host) + " makes no daily backup; `kinfs status` lists the backups"});
-  fmt::print("kinfs expects no daily backup of {} any more. The repository and its password stay.\n", printable(host));
-  if (!had_timer) fmt::print("If its timer still runs, end that too: run `kinfs backup --stop` there.\n");
+  const auto place = only.empty() ? only : " to " + printable(only);
+  if (*ended == 0 && !*had_timer) {
+    return give_up({Errc::kNotFound, fmt::format("{} makes no daily backup{}; `kinfs status` lists the backups",
+                                                 printable(host), place)});
+  }
+  fmt::print("kinfs expects no daily backup of {}{} any more. The repository and its password stay.\n", printable(host),
+             place);
+  if (!*had_timer) fmt::print("If its timer still runs, end that too: run `kinfs backup --stop` there.\n");
   return kExitDone;
 }
 
@@ -371,30 +434,49 @@ int confirm_backup_password(const std::string& socket) {
   return kExitDone;
 }
 
+int run_for_repository(const BackupOptions& options, const std::string& socket) {
+  auto status = status_at(socket);
+  if (!status) return give_up(status.error());
+  auto repository = checked_repository(options.repository);
+  if (!repository) return give_up(repository.error());
+  if (options.restores) return refill(options, socket, *status, *repository);
+  return BackupRun(options, socket, std::move(*status), std::move(*repository)).run();
+}
+
+/// One place that fails does not keep the backup from the others.
+int run_for_daily_places(const BackupOptions& options, const std::string& socket) {
+  const auto all = BackupFiles(socket).dailies();
+  if (!all) return give_up(all.error());
+  if (all->empty())
+    return wrong_usage("name a repository, such as /mnt/disk/backup or sftp:USER@HOST:/PATH; see kinfs-backup(7)");
+  if (all->size() > 1 && (options.restores || options.is_new))
+    return wrong_usage("the daily backup goes to several repositories, which `kinfs status` lists; name one of them");
+  int code = kExitDone;
+  for (const auto& daily : *all) {
+    auto chosen = options;
+    chosen.repository = daily.repository;
+    if (options.password_file.empty()) chosen.password_file = daily.password_file;
+    (void)std::fflush(stdout);
+    if (all->size() > 1) complain(fmt::format("the backup to {}:", printable(shown_repository(daily.repository))));
+    code = std::max(code, run_for_repository(chosen, socket));
+    if (interrupted()) return std::max<int>(code, kExitRefused);
+  }
+  return code;
+}
+
 }  // namespace
 
 int backup(const BackupOptions& options, const std::string& socket_option) {
   const auto socket = absolute_path(socket_path_of(socket_option));
   if (options.confirms) return confirm_backup_password(socket);
-  auto status = status_at(socket);
-  if (!status) return give_up(status.error());
-  if (options.stops) return stop_daily_backup(socket, *status, options.host.empty() ? status->node.name : options.host);
-  auto chosen = options;
-  if (options.repository.empty()) {
-    const auto daily = BackupFiles(socket).daily();
-    if (!daily) return give_up(daily.error());
-    const auto kept = daily->value_or(BackupFiles::Daily());
-    chosen.repository = kept.repository;
-    if (options.password_file.empty()) chosen.password_file = kept.password_file;
+  if (options.stops) {
+    const auto status = status_at(socket);
+    return status ? stop_daily_backup(options, socket, *status) : give_up(status.error());
   }
-  if (chosen.repository.empty())
-    return wrong_usage("name a repository, such as /mnt/disk/backup or sftp:USER@HOST:/PATH; see kinfs-backup(7)");
-  auto repository = checked_repository(chosen.repository);
-  if (!repository) return give_up(repository.error());
-  if (options.restores) return refill(chosen, socket, *status, *repository);
-  if (options.thins && !options.is_daily && !options.repository.empty())
+  if (options.repository.empty()) return run_for_daily_places(options, socket);
+  if (options.thins && !options.is_daily)
     return wrong_usage("only the daily backup thins; add --daily, or leave the repository out");
-  return BackupRun(chosen, socket, std::move(*status), std::move(*repository)).run();
+  return run_for_repository(options, socket);
 }
 
 }  // namespace kinfs::daemon

@@ -10,7 +10,7 @@ namespace kinfs::daemon {
 inline constexpr const char* kScheduledOption = "--scheduled";
 
 struct BackupOptions {
-  std::string repository;     // empty: that of the daily backup
+  std::string repository;     // empty: each one of the daily backup
   std::string password_file;  // empty: see BackupFiles::environment()
   bool is_daily = false;      // set the timer up too
   bool is_new = false;        // make the repository, although the cluster knows of backups in it
@@ -21,7 +21,8 @@ struct BackupOptions {
   std::optional<bool> thins = {};  // for the daily backup; nullopt: as before, and a new one does
   bool restores = false;           // instead, fill the empty cluster from the repository
   std::string snapshot = {};       // with `restores`: the beginning of an id of restic
-  bool keeps_numbers = false;      // with `restores`: although other accounts have them here
+  bool keeps_numbers = false;      // with `restores`: owners keep their numbers, whatever logins have them here
+  bool names_share = false;        // with `restores`: the user has chosen one, so the others are left alone
 };
 
 /// Returns the exit code: 0 only if each file of each shared directory is in a backup on another disk.

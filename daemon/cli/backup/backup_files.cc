@@ -15,6 +15,7 @@
 #include "daemon/cli/common/mounts.h"
 #include "daemon/cli/setup/folders.h"
 #include "daemon/cli/tree/open_path.h"
+#include "fs/mount/mount_point.h"
 #include "storage/base/user_paths.h"
 #include "storage/base/whole_file.h"
 
@@ -135,29 +136,54 @@ Result<Descriptor> BackupFiles::lock() const {
   return fail(Errc::kBusy, "another `kinfs backup` is running on this host; wait for its end");
 }
 
-Result<std::optional<BackupFiles::Daily>> BackupFiles::daily() const {
-  auto text = read_whole_file(own_stem_ + kDailyEnding, kMostSettingBytes);
-  if (!text && text.error().code == Errc::kNotFound) return std::nullopt;
-  if (!text) return pass(std::move(text));
-  text->erase(text->find_last_not_of('\n') + 1);
-  const auto end = text->find('\n');
-  return Daily{text->substr(0, end), end == std::string::npos ? "" : text->substr(end + 1)};
+Result<std::vector<BackupFiles::Daily>> BackupFiles::dailies() const {
+  const auto prefix = own_stem_ + kDailyEnding;
+  std::vector<Daily> out;
+  for (const auto& file : fs::paths_beginning(prefix)) {
+    auto suffix = file.substr(prefix.size());
+    if (suffix.find_first_not_of("-0123456789") != std::string::npos) continue;  // such as the copy of an editor
+    auto text = read_whole_file(file, kMostSettingBytes);
+    if (!text) return pass(std::move(text));
+    text->erase(text->find_last_not_of('\n') + 1);
+    const auto end = text->find('\n');
+    out.push_back({text->substr(0, end), end == std::string::npos ? "" : text->substr(end + 1), std::move(suffix)});
+  }
+  return out;
 }
 
-Result<void> BackupFiles::set_daily(const std::optional<Daily>& daily) const {
-  return write_or_remove(own_stem_ + kDailyEnding,
-                         daily ? fmt::format("{}\n{}\n", daily->repository, daily->password_file) : "");
+std::optional<BackupFiles::Daily> BackupFiles::daily_to(const std::string& repository) const {
+  const auto all = dailies().value_or(std::vector<Daily>());
+  const auto found = std::ranges::find(all, shown_repository(repository),
+                                       [](const Daily& one) { return shown_repository(one.repository); });
+  return found != all.end() ? std::optional(*found) : std::nullopt;
 }
 
-std::optional<int> BackupFiles::part_to_check() const {
-  const auto text = read_whole_file(own_stem_ + kThinningEnding, kMostSettingBytes);
+Result<BackupFiles::Daily> BackupFiles::add_daily(const std::string& repository,
+                                                  const std::string& password_file) const {
+  const auto earlier = daily_to(repository);
+  Daily out{repository, password_file, earlier ? earlier->suffix : ""};
+  const auto file = [&] { return own_stem_ + kDailyEnding + out.suffix; };
+  for (int number = 2; !earlier && path_exists(file()); ++number) out.suffix = fmt::format("-{}", number);
+  return (earlier ? Result<void>() : set_part_to_check(out, std::nullopt))
+      .and_then([&] { return write_private(file(), fmt::format("{}\n{}\n", repository, password_file)); })
+      .map([&out] { return out; });
+}
+
+Result<void> BackupFiles::remove_daily(const Daily& daily) const {
+  return write_or_remove(own_stem_ + kDailyEnding + daily.suffix, "").and_then([&] {
+    return set_part_to_check(daily, std::nullopt);
+  });
+}
+
+std::optional<int> BackupFiles::part_to_check(const Daily& daily) const {
+  const auto text = read_whole_file(own_stem_ + kThinningEnding + daily.suffix, kMostSettingBytes);
   if (!text) return std::nullopt;
   return static_cast<int>(
       std::clamp<std::int64_t>(parse_decimal(without_outer_space(*text)).value_or(1), 1, Restic::kParts));
 }
 
-Result<void> BackupFiles::set_part_to_check(std::optional<int> part) const {
-  return write_or_remove(own_stem_ + kThinningEnding, part ? fmt::format("{}\n", *part) : "");
+Result<void> BackupFiles::set_part_to_check(const Daily& daily, std::optional<int> part) const {
+  return write_or_remove(own_stem_ + kThinningEnding + daily.suffix, part ? fmt::format("{}\n", *part) : "");
 }
 
 Result<void> BackupFiles::note_unfinished(const std::string& tree) const {

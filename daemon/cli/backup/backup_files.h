@@ -1,10 +1,11 @@
-// The private files with which a user backs up one host: the password, further variables for restic, the repository
-// of the daily backup, and those that have existed. They lie beside the configuration, and never in a shared
+// The private files with which a user backs up one host: the password, further variables for restic, the repositories
+// of the daily backups, and those that have existed. They lie beside the configuration, and never in a shared
 // directory.
 #pragma once
 
 #include <optional>
 #include <string>
+#include <vector>
 
 #include "daemon/cli/backup/restic.h"
 #include "daemon/cli/common/backup_password.h"
@@ -34,16 +35,22 @@ class BackupFiles {
 
   /// Keeps other backups of this host away while the result lives. Fails with kBusy.
   Result<Descriptor> lock() const;
+  /// One place of the daily backup.
   struct Daily {
     std::string repository;
     std::string password_file;  // empty: the usual one
+    std::string suffix;         // of the names of its files: empty for the first place, then "-2" and so on
   };
-  /// Returns nullopt if no daily backup is set up.
-  Result<std::optional<Daily>> daily() const;
-  Result<void> set_daily(const std::optional<Daily>& daily) const;
+  /// Returns none if no daily backup is set up.
+  Result<std::vector<Daily>> dailies() const;
+  /// Returns nullopt if no daily backup goes to `repository`, or if the files cannot be read.
+  std::optional<Daily> daily_to(const std::string& repository) const;
+  /// Adds a place, or changes its password file. A new one neither checks nor thins.
+  Result<Daily> add_daily(const std::string& repository, const std::string& password_file) const;
+  Result<void> remove_daily(const Daily& daily) const;
   /// Returns the part of the repository that the next daily backup checks; nullopt if it neither checks nor thins.
-  std::optional<int> part_to_check() const;
-  Result<void> set_part_to_check(std::optional<int> part) const;
+  std::optional<int> part_to_check(const Daily& daily) const;
+  Result<void> set_part_to_check(const Daily& daily, std::optional<int> part) const;
   /// This file names the tree of a backup whose restore has begun, and has not ended.
   std::string unfinished_file() const { return own_stem_ + ".restoring"; }
   /// An empty `tree` removes that file.

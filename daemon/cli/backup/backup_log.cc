@@ -1,5 +1,7 @@
 #include "daemon/cli/backup/backup_log.h"
 
+#include <set>
+
 #include "daemon/cli/kv/writes.h"
 
 namespace kinfs::daemon {
@@ -29,11 +31,10 @@ Result<void> write_backup_record(const std::string& socket, const BackupRecord& 
   return session->put(record.key(), std::move(base), std::move(version), {.sync = true}).map([](const PutResult&) {});
 }
 
-Result<int> end_daily_records(const std::string& socket, std::vector<BackupRecord> records,
-                              const std::string& kept_repository) {
+Result<int> end_daily_records(const std::string& socket, std::vector<BackupRecord> records) {
   int count = 0;
   for (auto& record : records) {
-    if (record.repository == kept_repository || std::exchange(record.daily_since_ms, 0) == 0) continue;
+    if (std::exchange(record.daily_since_ms, 0) == 0) continue;
     if (auto written = write_backup_record(socket, record); !written) return pass(std::move(written));
     ++count;
   }
@@ -45,11 +46,14 @@ std::string own_key_in(const Status& status) {
   return self == status.hosts.end() ? "" : self->public_key;
 }
 
-Result<void> take_over_daily_backups(const std::string& socket, const Status& status) {
+Result<void> take_over_daily_backups(const std::string& socket, const Status& status, const std::string& repository) {
   auto records = read_backup_records(socket, "");
   if (!records) return pass(std::move(records));
   std::erase_if(*records, [&](const BackupRecord& record) { return !record.has_lost_its_host(status); });
-  return end_daily_records(socket, std::move(*records), "").map([](int /*count*/) {});
+  std::ranges::stable_partition(*records, [&](const BackupRecord& record) { return record.repository == repository; });
+  std::set<std::string> hosts;
+  std::erase_if(*records, [&hosts](const BackupRecord& record) { return !hosts.insert(record.host).second; });
+  return end_daily_records(socket, std::move(*records)).map([](int /*count*/) {});
 }
 
 }  // namespace kinfs::daemon

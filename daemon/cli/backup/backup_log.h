@@ -13,14 +13,14 @@ namespace kinfs::daemon {
 Result<std::vector<BackupRecord>> read_backup_records(const std::string& socket, const std::string& host);
 /// Returns once the record is on disk.
 Result<void> write_backup_record(const std::string& socket, const BackupRecord& record);
-/// Ends the daily backup in each of `records` that has one, but for that to `kept_repository`. Returns their number.
-Result<int> end_daily_records(const std::string& socket, std::vector<BackupRecord> records,
-                              const std::string& kept_repository);
+/// Ends the daily backup in each of `records` that has one. Returns their number.
+Result<int> end_daily_records(const std::string& socket, std::vector<BackupRecord> records);
 
 /// Returns the public key of the host of `status`, in hexadecimal.
 std::string own_key_in(const Status& status);
 
-/// Ends each daily backup whose host is no member by `status`, since this host makes one now.
-Result<void> take_over_daily_backups(const std::string& socket, const Status& status);
+/// Call it before this host begins a daily backup to `repository`. Ends one daily backup of each host that is no member
+/// by `status`: that to the same repository, or else any one. The status goes on asking for the others.
+Result<void> take_over_daily_backups(const std::string& socket, const Status& status, const std::string& repository);
 
 }  // namespace kinfs::daemon

@@ -5,12 +5,13 @@
 #include <filesystem>
 #include <map>
 
+#include "daemon/cli/backup/backup_log.h"
 #include "daemon/cli/common/instances.h"
 #include "daemon/cli/common/volume_lookup.h"
 #include "daemon/cli/local/per_host.h"
 #include "daemon/cli/setup/folders.h"
 #include "fs/format/fields.h"
-#include "fs/mount/people.h"
+#include "storage/base/user_paths.h"
 
 namespace kinfs::daemon {
 namespace {
@@ -97,8 +98,13 @@ void add_clashes(const char* kind, const fs::Accounts::Numbers& then, const fs::
 
 }  // namespace
 
-BackupContents BackupContents::of(const std::vector<std::string>& tops, const std::string& host_key) {
-  BackupContents out{.accounts = fs::People{fs::Accounts::of_this_machine(), {}}.text(), .host_key = host_key};
+BackupContents BackupContents::of(const std::vector<std::string>& tops, const Status& status) {
+  BackupContents out{.accounts = fs::People{fs::Accounts::of_this_machine(), {}}.text(),
+                     .host_key = own_key_in(status),
+                     .share = own_instance_name()};
+  const auto& data = status.disk.path;
+  if (!lies_in(data, system_data_dir()) && !lies_in(data, xdg_directory("XDG_DATA_HOME", ".local/share")))
+    out.data_dir = data;
   for (const auto& top : tops) {
     auto& volume = out.volumes.emplace_back(Volume{volume_at(top), top, {}});
     std::error_code ignored;
@@ -129,8 +135,12 @@ Result<BackupContents> BackupContents::from_json(const Json& line) {
   return fail(Errc::kCorrupt, "the backup's list of volumes cannot be read; see Restoring in kinfs-backup(7)");
 }
 
+fs::Accounts BackupContents::former_accounts() const {
+  return fs::People::parse(accounts).value_or(fs::People()).bound;
+}
+
 std::vector<std::string> BackupContents::clashes() const {
-  const auto then = fs::People::parse(accounts).value_or(fs::People()).bound;
+  const auto then = former_accounts();
   const auto now = fs::Accounts::of_this_machine();
   std::vector<std::string> out;
   add_clashes("user", then.users, now.users, out);

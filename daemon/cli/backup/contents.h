@@ -8,6 +8,7 @@
 #include <vector>
 
 #include "daemon/cli/common/session.h"
+#include "fs/mount/people.h"
 
 namespace kinfs::daemon {
 
@@ -36,16 +37,23 @@ struct BackupContents {
   std::string accounts;    // of the host, as fs::People::text() writes them
   std::vector<std::string> other_shares;
   std::string host_key;
-  static auto fields(auto& v) { return std::tie(v.volumes, v.has_names, v.accounts, v.other_shares, v.host_key); }
+  std::string share;     // as people type it; empty: unknown
+  std::string data_dir;  // of the host; empty: the usual one, or unknown
+  static constexpr int kFirstFields = 5;
+  static auto fields(auto& v) {
+    return std::tie(v.volumes, v.has_names, v.accounts, v.other_shares, v.host_key, v.share, v.data_dir);
+  }
   bool is_whole = true;  // all rules could be read; this is not stored
 
   /// `tops` are the mounts of all volumes. Passes over the folders that it cannot read, since restic names these.
-  static BackupContents of(const std::vector<std::string>& tops, const std::string& host_key);
+  static BackupContents of(const std::vector<std::string>& tops, const Status& status);
   /// The file is one line: a JSON array with the packed record in hexadecimal. So it passes through restic's output.
   std::string file_text() const;
   /// Fails with kCorrupt.
   static Result<BackupContents> from_json(const Json& line);
-  /// Returns a line for each account whose files would belong to somebody else on this machine.
+  /// Returns the accounts of the host, by whose numbers the backup has its owners.
+  fs::Accounts former_accounts() const;
+  /// Returns a line for each account whose number stands for somebody else on this machine.
   std::vector<std::string> clashes() const;
 };
 

@@ -9,7 +9,6 @@
 #include <unordered_set>
 #include <utility>
 
-#include "daemon/cli/backup/backup_files.h"
 #include "daemon/cli/backup/backup_log.h"
 #include "daemon/cli/backup/backup_sources.h"
 #include "daemon/cli/backup/contents.h"
@@ -18,11 +17,13 @@
 #include "daemon/cli/common/host_status.h"
 #include "daemon/cli/common/instances.h"
 #include "daemon/cli/common/process.h"
+#include "daemon/cli/common/user_mounts.h"
 #include "daemon/cli/common/volume_lookup.h"
 #include "daemon/cli/kv/volumes.h"
 #include "daemon/cli/local/ignored_files.h"
 #include "daemon/cli/tree/file_copy.h"
 #include "fs/merge/siblings.h"
+#include "fs/mount/kept_ids.h"
 #include "storage/base/whole_file.h"
 
 namespace kinfs::daemon {
@@ -81,6 +82,16 @@ struct Obstacles {
   }
 };
 
+/// Only root can give files away. The files of any other user must stay that user's, whoever had the number before.
+fs::Accounts with_own_account(const fs::Accounts& former) {
+  auto out = fs::Accounts::of_this_machine();
+  std::erase_if(out.users, [](const auto& one) { return one.second != ::geteuid(); });
+  std::erase_if(out.groups, [](const auto& one) { return one.second != ::getegid(); });
+  for (const auto& [name, number] : former.users) fs::Accounts::add(out.users, name, number);
+  for (const auto& [name, number] : former.groups) fs::Accounts::add(out.groups, name, number);
+  return out;
+}
+
 class Refill {
  public:
   Refill(const BackupOptions& options, std::string socket, const Status& status, std::string repository)
@@ -88,12 +99,13 @@ class Refill {
   Result<void> run();
 
  private:
-  Result<Restic> open_repository() const;
   Result<std::vector<Candidate>> candidates(const Restic& restic, const std::string& unfinished) const;
   Result<void> choose(const Restic& restic, const std::string& unfinished);
+  bool goes_by_names() const;
   Result<void> check_may_begin() const;
   Result<void> mount_volumes(PassingMounts& mounts) const;
   Result<void> remove_obstacles(const Restic& restic) const;
+  void print_absent_people() const;
   void print_next_steps(const Restic& restic) const;
   Result<void> for_each_volume(Result<void> (*step)(const BackupContents::Volume&, const std::string&)) const;
 
@@ -107,28 +119,6 @@ class Refill {
   BackupContents contents_;
 };
 
-/// Stores a typed password once it has opened the repository, so that the next backup has it too.
-Result<Restic> Refill::open_repository() const {
-  const auto& given = options_.password_file;
-  auto environment = files_.environment(given.empty() ? given : absolute_path(given), /*is_unattended=*/false);
-  if (!environment) return pass(std::move(environment));
-  (*environment)["RESTIC_REPOSITORY"] = repository_;
-  const auto file = environment->find("RESTIC_PASSWORD_FILE");
-  const bool asks = file != environment->end() && !path_exists(file->second);
-  const auto typed = asks ? typed_password() : "";
-  if (asks && typed.empty())
-    return fail(Errc::kRefused, "the backup needs its password; type it, or name its file with --password-file");
-  if (asks) environment->erase(file), (*environment)["RESTIC_PASSWORD"] = typed;
-  auto restic = Restic::find(std::move(*environment), /*is_unattended=*/false);
-  auto opened =
-      restic.and_then(&Restic::open).and_then([&] { return asks ? files_.make_password(typed) : Result<void>(); });
-  if (opened) return restic;
-  if (opened.error().code != Errc::kAccess) return pass(std::move(opened));
-  return fail(Errc::kAccess, fmt::format("the repository {} has another password; try again, or name its file with "
-                                         "--password-file",
-                                         printable(shown_repository(repository_))));
-}
-
 /// Returns the last good backup with files of each host. This host counts apart from an earlier one with its name,
 /// since a new server may have made backups already.
 Result<std::vector<Candidate>> Refill::candidates(const Restic& restic, const std::string& unfinished) const {
@@ -140,10 +130,9 @@ Result<std::vector<Candidate>> Refill::candidates(const Restic& restic, const st
   for (const auto& one : *all) {
     const bool is_meant = unfinished.empty() ? one.id.starts_with(options_.snapshot) : one.tree == unfinished;
     if (!is_meant || std::ranges::count(one.tags, "kinfs") == 0 || other_hosts.contains(one.host)) continue;
-    const auto file = std::ranges::find_if(
-        one.paths, [](const std::string& path) { return path.ends_with(std::string("/") + kContentsFile); });
-    has_unlisted |= file == one.paths.end();
-    if (file == one.paths.end()) continue;
+    const auto file = contents_path_in(one);
+    has_unlisted |= !file;
+    if (!file) continue;
     auto contents = restic.read(one.id, *file).and_then(BackupContents::from_json);
     if (!contents && !unfinished.empty()) return pass(std::move(contents));
     if (!contents) return fail(contents.error().code, unreadable(one, contents.error(), *all));
@@ -194,21 +183,39 @@ Result<void> Refill::check_may_begin() const {
                                             "files back beside others, see Restoring in kinfs-backup(7)",
                                             printable(volume.name)));
   }
-  const auto clashes = options_.keeps_numbers ? std::vector<std::string>() : contents_.clashes();
+  const auto clashes = options_.keeps_numbers || goes_by_names() ? std::vector<std::string>() : contents_.clashes();
   if (clashes.empty()) return {};
-  print_paths("The backup has owners as numbers, and these differ", clashes);
-  return fail(Errc::kRefused,
-              "files would go to other people. Give the accounts their former numbers with usermod -u and groupmod -g, "
-              "or add --keep-numbers if they are the same people");
+  print_paths("This host goes by user numbers, and these differ from those in the backup", clashes);
+  return fail(Errc::kRefused, fmt::format("files would go to other people. Run `{} people --by-name` first, or add "
+                                          "--keep-numbers if they are the same people",
+                                          kinfs_command(socket_)));
 }
 
+/// Whether the owners come back by their login names. That needs a host which goes by names in all of these volumes.
+bool Refill::goes_by_names() const {
+  const auto has_pairs = [this](const BackupContents::Volume& volume) {
+    const auto ids = fs::ids_of_mount(socket_, volume.name, options_of_home(socket_));
+    return !ids || ids->users().has_pairs() || ids->groups().has_pairs();
+  };
+  return !options_.keeps_numbers && fs::kept_people(socket_).value_or(std::nullopt) &&
+         std::ranges::none_of(contents_.volumes, has_pairs);
+}
+
+/// The mounts take the numbers of the backup for the logins that had them. So restic stores each owner, also in an ACL,
+/// as any host with that login would, and the account need not exist yet.
 Result<void> Refill::mount_volumes(PassingMounts& mounts) const {
+  auto mount_options = fmt::format("socket={},host={}", socket_, status_.node.name);
+  if (goes_by_names()) {
+    const auto file = absolute_path(files_.mounts_folder()) + "/@accounts";
+    const auto text = fs::People{with_own_account(contents_.former_accounts()), {}}.text();
+    if (auto written = write_whole_file(file, text, 0600); !written) return written;
+    mount_options += ",accounts=" + file;
+  }
   auto session = Session::open(socket_);
   if (!session) return pass(std::move(session));
   for (const auto& volume : contents_.volumes) {
     auto done = create_file_volume(*session, socket_, volume.name).and_then([&](bool /*is_new*/) {
-      return mounts.mount(volume.name, target_ + volume.path,
-                          fmt::format("socket={},host={}", socket_, status_.node.name));
+      return mounts.mount(volume.name, target_ + volume.path, mount_options);
     });
     if (!done) return done;
   }
@@ -230,12 +237,27 @@ Result<void> Refill::for_each_volume(Result<void> (*step)(const BackupContents::
   return {};
 }
 
+void Refill::print_absent_people() const {
+  if (::geteuid() != 0 || !goes_by_names()) return;
+  const auto then = contents_.former_accounts(), now = fs::Accounts::of_this_machine();
+  std::vector<std::string> lines;
+  for (const bool is_group : {false, true}) {
+    for (const auto& [name, number] : is_group ? then.groups : then.users) {
+      if ((is_group ? now.groups : now.users).contains(name) || (is_group && then.users.contains(name))) continue;
+      lines.push_back(fmt::format("the {} {}, which shows as {} until then", is_group ? "group" : "user", name,
+                                  fs::hashed_number(name)));
+    }
+  }
+  print_paths("These accounts are missing here. Each gets its files when you make it, with any number", lines);
+}
+
 void Refill::print_next_steps(const Restic& restic) const {
   std::vector<std::string> siblings;
   (void)restic.list(backup_.id, [&siblings](const std::string& path) {
     if (fs::parse_sibling_name(path.substr(path.rfind('/') + 1))) siblings.push_back(path);
   });
   print_paths("These were siblings, and are plain files now; choose among their versions with mv and rm", siblings);
+  print_absent_people();
   const auto mounted = mounted_volumes(socket_);
   const auto command = kinfs_command(socket_);
   for (const auto& volume : contents_.volumes) {
@@ -246,12 +268,6 @@ void Refill::print_next_steps(const Restic& restic) const {
       fmt::print("The volume {0} is back. To see it, run: {1} mount --keep {0} DIR\n", name, command);
     }
   }
-  const auto here = instances();
-  for (const auto& share : contents_.other_shares) {
-    if (std::ranges::count(here, share, &Instance::name) != 0) continue;
-    fmt::print("{} also had the share {}. Create it, and restore it from its own repository; see kinfs-backup(7).\n",
-               printable(backup_.host), printable(share));
-  }
   fmt::print(
       "To go on with backups, run: {} backup --daily {}{}\n", command, pasteable(shown_repository(repository_)),
       options_.password_file.empty() ? "" : " --password-file " + pasteable(absolute_path(options_.password_file)));
@@ -260,7 +276,8 @@ void Refill::print_next_steps(const Restic& restic) const {
 Result<void> Refill::run() {
   auto lock = files_.lock();
   if (!lock) return pass(std::move(lock));
-  const auto restic = open_repository();
+  std::optional<std::string> typed;
+  const auto restic = open_for_restore(options_, files_, repository_, typed);
   if (!restic) return tl::unexpected(restic.error());
   catch_interrupts();
   const auto unfinished = read_small(files_.unfinished_file());
@@ -284,6 +301,35 @@ Result<void> Refill::run() {
 }
 
 }  // namespace
+
+Result<Restic> open_for_restore(const BackupOptions& options, const BackupFiles& files, const std::string& repository,
+                                std::optional<std::string>& typed) {
+  const auto& given = options.password_file;
+  auto environment = files.environment(given.empty() ? given : absolute_path(given), /*is_unattended=*/false);
+  if (!environment) return pass(std::move(environment));
+  (*environment)["RESTIC_REPOSITORY"] = repository;
+  const auto file = environment->find("RESTIC_PASSWORD_FILE");
+  const bool asks = file != environment->end() && !path_exists(file->second);
+  if (asks && !typed) typed = typed_password();
+  const auto password = typed.value_or("");
+  if (asks && password.empty())
+    return fail(Errc::kRefused, "the backup needs its password; type it, or name its file with --password-file");
+  if (asks) environment->erase(file), (*environment)["RESTIC_PASSWORD"] = password;
+  auto restic = Restic::find(std::move(*environment), /*is_unattended=*/false);
+  auto opened =
+      restic.and_then(&Restic::open).and_then([&] { return asks ? files.make_password(password) : Result<void>(); });
+  if (opened) return restic;
+  if (opened.error().code != Errc::kAccess) return pass(std::move(opened));
+  return fail(Errc::kAccess, fmt::format("the repository {} has another password; try again, or name its file with "
+                                         "--password-file",
+                                         printable(shown_repository(repository))));
+}
+
+std::optional<std::string> contents_path_in(const Restic::Listed& backup) {
+  const auto file = std::ranges::find_if(
+      backup.paths, [](const std::string& path) { return path.ends_with(std::string("/") + kContentsFile); });
+  return file != backup.paths.end() ? std::optional(*file) : std::nullopt;
+}
 
 int refill(const BackupOptions& options, const std::string& socket, const Status& status,
            const std::string& repository) {

@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <array>
 
 #include "daemon/cli/common/process.h"
 #include "daemon/cli/common/progress_line.h"
@@ -21,6 +22,19 @@ Stage saving_stage(const Json& line) {
 std::string without_fraction(std::string time) {
   const auto dot = std::min(time.find('.'), time.size());
   return time.erase(dot, time.find_first_of("Z+-", dot) - dot);
+}
+
+/// Only later versions of restic have exit codes for some of these.
+tl::unexpected<Error> failure_of_restic(const std::string& words) {
+  constexpr std::array<std::pair<const char*, Errc>, 7> kCauses{{{"wrong password", Errc::kAccess},
+                                                                 {"Is there a repository", Errc::kNotFound},
+                                                                 {"repository is already locked", Errc::kBusy},
+                                                                 {"no space left on device", Errc::kNoSpace},
+                                                                 {"quota exceeded", Errc::kNoSpace},
+                                                                 {"Insufficient Storage", Errc::kNoSpace},
+                                                                 {"", Errc::kUnavailable}}};
+  const auto is_said = [&words](const auto& cause) { return words.find(cause.first) != std::string::npos; };
+  return fail(std::ranges::find_if(kCauses, is_said)->second, "restic says: " + words);
 }
 
 }  // namespace
@@ -69,12 +83,7 @@ Result<void> Restic::run_to_success(std::vector<std::string> words,
   auto ended = run(std::move(words), take);
   if (!ended) return pass(std::move(ended));
   if (ended->code == 0) return {};
-  // Only later versions of restic have exit codes for these two.
-  const auto says = [&](const char* text) { return ended->words.find(text) != std::string::npos; };
-  const auto code = says("wrong password")          ? Errc::kAccess
-                    : says("Is there a repository") ? Errc::kNotFound
-                                                    : Errc::kUnavailable;
-  return fail(code, "restic says: " + ended->words);
+  return failure_of_restic(ended->words);
 }
 
 Result<void> Restic::open() const { return run_to_success({"cat", "config", "--no-lock"}); }
@@ -93,10 +102,7 @@ Result<void> Restic::mark_good(const std::string& snapshot) const {
   if (!ended) return pass(std::move(ended));
   // restic only warns if it cannot change a snapshot.
   if (ended->code == 0 && ended->words.find("no snapshots were modified") == std::string::npos) return {};
-  return fail(Errc::kUnavailable,
-              "all files are saved, but the backup cannot be marked as good; run it again when no other program uses "
-              "the repository. restic says: " +
-                  ended->words);
+  return failure_of_restic(ended->words);
 }
 
 Result<void> Restic::check(int part) const {
@@ -123,10 +129,15 @@ Result<void> Restic::thin(const std::string& own_tag) const {
                          "--keep-weekly=8", "--keep-monthly=12", "--keep-yearly=1000"});
 }
 
-Result<void> Restic::prune(const std::string& own_tag) const {
-  return run_to_success({"forget", "--quiet", "--tag=" + own_tag, "--group-by=", "--keep-tag=kinfs"}).and_then([this] {
-    return run_to_success({"prune", "--quiet"});
-  });
+Result<void> Restic::prune(const std::string& own_tag, bool is_full) const {
+  if (is_full) (void)run({"unlock"});  // restic may have failed to remove its own lock
+  if (!own_tag.empty()) {
+    auto removed = run_to_success({"forget", "--quiet", "--tag=" + own_tag, "--group-by=", "--keep-tag=kinfs"});
+    if (!removed) return removed;
+  }
+  std::vector<std::string> words{"prune", "--quiet"};
+  if (is_full) words.emplace_back("--max-repack-size=0");
+  return run_to_success(std::move(words));
 }
 
 Result<std::vector<Restic::Listed>> Restic::snapshots() const {
@@ -181,7 +192,7 @@ Result<Restic::Saved> Restic::save(const std::string& host, const std::vector<st
   if (!ended) return pass(std::move(ended));
   const bool is_explained = ended->code == 0 || (ended->code == kSomeFilesUnread && !out.unread.empty());
   if (is_explained && !out.snapshot.empty()) return out;
-  return fail(Errc::kUnavailable, "restic says: " + ended->words);
+  return failure_of_restic(ended->words);
 }
 
 }  // namespace kinfs::daemon

@@ -1,6 +1,7 @@
 // Runs restic, the program that makes and encrypts backups. Secrets reach it in its environment, never as arguments.
 //
-// Calls fail with kCancelled after an interrupt (catch_interrupts()), and else with restic's last words.
+// Calls fail with kCancelled after an interrupt (catch_interrupts()), and else with restic's last words: with kBusy if
+// another program has locked the repository, with kNoSpace if its disk is full, and else mostly with kUnavailable.
 #pragma once
 
 #include <algorithm>
@@ -56,8 +57,9 @@ class Restic {
   Result<void> adopt(const std::string& host, const std::string& own_tag) const;
   /// Removes the good snapshots with `own_tag` that the rule of kinfs-backup(7) does not keep.
   Result<void> thin(const std::string& own_tag) const;
-  /// Removes the other snapshots with `own_tag`, and frees the room of all that were removed.
-  Result<void> prune(const std::string& own_tag) const;
+  /// Removes the other snapshots with `own_tag`, unless that is empty. Then deletes the data that no snapshot has. If
+  /// the disk `is_full`, deletes only whole files of the repository, which needs next to no space.
+  Result<void> prune(const std::string& own_tag, bool is_full) const;
 
   struct Listed {
     std::string id, host, time;

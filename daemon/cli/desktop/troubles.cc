@@ -48,7 +48,8 @@ std::vector<Trouble> overdue_backups(const Status& status, const std::string& mo
     if (problem.kind != Problem::Kind::kBackupOverdue) continue;
     // The words change when that host comes and goes, and the trouble stays the same.
     auto key = problem.subject;
-    for (const auto& one : status.backups) key += one.host == problem.subject ? " " + one.last_good.value_or("") : "";
+    for (const auto& one : status.backups)
+      key += one.host == problem.subject && one.overdue ? " " + one.last_good.value_or("") : "";
     out.push_back({Trouble::Kind::kOverdueBackup, key, problem.words + "; " + problem.way_out, mount});
   }
   return out;

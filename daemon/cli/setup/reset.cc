@@ -135,7 +135,8 @@ Result<void> take_setup_off(const Launcher& launcher, const Config& config, bool
   if (auto opened = fs::open_mount_points(absolute_path(config.socket)); !opened) complain(opened.error().text);
   forget_user_mounts(config.socket);
   if (auto done = launcher.forget(); !done) return done;
-  ::unlink((backup_stem(absolute_path(config.socket)) + kDailyEnding).c_str());
+  for (const auto& file : fs::paths_beginning(backup_stem(absolute_path(config.socket)) + kDailyEnding))
+    ::unlink(file.c_str());
   // An image may be made of this machine now.
   if (instance_at(config.socket) && instances().size() == 1) ::unlink(machine_tag_file().c_str());
   const auto data = absolute_path(config.data_dir);

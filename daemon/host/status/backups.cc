@@ -37,13 +37,20 @@ Status::Backup shown_backup(const BackupRecord& record, std::int64_t now_ms) {
   return out;
 }
 
-Problem overdue_problem(const Status::Backup& backup) {
+/// Names a daily backup. Not every user may know its repository, so the words cannot have that.
+struct DailyWords {
+  std::string name, stop_command;
+  DailyWords(const std::string& host, bool has_several)
+      : name(fmt::format("{} of {}", has_several ? "one of the daily backups" : "the daily backup", host)),
+        stop_command(fmt::format("kinfs backup --stop --host {}{}", host, has_several ? " REPOSITORY" : "")) {}
+};
+
+Problem overdue_problem(const Status::Backup& backup, const DailyWords& words) {
   return {Problem::Kind::kBackupOverdue, backup.host,
-          fmt::format("the daily backup of {} is overdue; {}", backup.host,
+          fmt::format("{} is overdue; {}", words.name,
                       backup.last_good ? "the last good one is of " + *backup.last_good : "none has succeeded yet"),
-          fmt::format("run `kinfs backup` on {0} to see why. If that host makes no more backups, run `kinfs backup "
-                      "--stop --host {0}`",
-                      backup.host)};
+          fmt::format("run `kinfs backup` on {} to see why. If that host makes this backup no more, run `{}`",
+                      backup.host, words.stop_command)};
 }
 
 /// Whether `maker` is a member of whose later backups this host cannot have heard.
@@ -53,22 +60,20 @@ bool is_cut_off_from(const std::string& maker, const Status& status) {
 }
 
 /// The host may be dead, and then nobody else tells of its backup.
-Problem unheard_problem(const Status::Backup& backup) {
+Problem unheard_problem(const Status::Backup& backup, const DailyWords& words) {
   return {Problem::Kind::kBackupOverdue, backup.host,
-          fmt::format("the daily backup of {0} is overdue as far as this host knows; {0} is out of reach, and {1}",
-                      backup.host,
+          fmt::format("{} is overdue as far as this host knows; {} is out of reach, and {}", words.name, backup.host,
                       backup.last_good ? "its last known backup is of " + *backup.last_good : "has told of none yet"),
           fmt::format("check that {} is on. If this host is merely away from it, this ends when they meet again",
                       backup.host)};
 }
 
-Problem ended_backup_problem(const Status::Backup& backup) {
+Problem ended_backup_problem(const Status::Backup& backup, const DailyWords& words) {
   return {Problem::Kind::kBackupOverdue, backup.host,
-          fmt::format("the daily backup of {} has ended, since the machine that made it is no longer a member",
-                      backup.host),
+          fmt::format("{} has ended, since the machine that made it is no longer a member", words.name),
           fmt::format("run `kinfs backup --daily REPOSITORY` on the host that is to make it now; see REPLACE A HOST in "
-                      "kinfs-howto(7). To do without it, run `kinfs backup --stop --host {}`",
-                      backup.host)};
+                      "kinfs-howto(7). To do without it, run `{}`",
+                      words.stop_command)};
 }
 
 }  // namespace
@@ -86,10 +91,15 @@ void report_backups(const std::vector<std::pair<Bytes, Row>>& rows, std::int64_t
     auto& shown = status.backups.emplace_back(shown_backup(record, now_ms));
     const bool has_ended = record.has_lost_its_host(status);
     shown.overdue = has_ended || is_overdue(record, now_ms);
+    const auto is_its_daily = [&](const BackupRecord& one) {
+      return one.host == record.host && one.daily_since_ms != 0;
+    };
+    const DailyWords words(record.host, std::ranges::count_if(records, is_its_daily) > 1);
     if (has_ended) {
-      status.problems.push_back(ended_backup_problem(shown));
+      status.problems.push_back(ended_backup_problem(shown, words));
     } else if (shown.overdue) {
-      status.problems.push_back(is_cut_off_from(record.host, status) ? unheard_problem(shown) : overdue_problem(shown));
+      status.problems.push_back(is_cut_off_from(record.host, status) ? unheard_problem(shown, words)
+                                                                     : overdue_problem(shown, words));
     }
   }
 }

@@ -36,6 +36,15 @@ TEST(Backups, AFirstOneThatNeverEndsBecomesOverdue) {
   EXPECT_EQ(laptop_with_backups({daily_backup("server", 0, kToday - 3 * kOneDay)}).problems.size(), 1U);
 }
 
+TEST(Backups, AGoodPlaceDoesNotHideAnOverdueOne) {
+  auto far = daily_backup("server", kToday - 3 * kOneDay);
+  far.repository = "sftp:far:/vault";
+  const auto status = laptop_with_backups({daily_backup("server", kToday), far});
+  ASSERT_EQ(status.problems.size(), 1U);
+  EXPECT_TRUE(status.problems[0].words.starts_with("one of the daily backups of server is overdue"));
+  EXPECT_NE(status.problems[0].way_out.find("--host server REPOSITORY"), std::string::npos);
+}
+
 TEST(Backups, AClockFarAheadSilencesNothing) {
   EXPECT_EQ(laptop_with_backups({daily_backup("server", kToday + 300 * kOneDay)}).problems.size(), 1U);
 }
