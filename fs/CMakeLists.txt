@@ -26,7 +26,7 @@ kinfs_proto(kinfs_fs fs/format format)
 add_library(kinfs_past STATIC past/folder.cc past/reader.cc past/requests.cc past/times.cc past/tree.cc past/views.cc
             past/records.cc past/access_check.cc past/present.cc past/forgetter.cc past/snapshots.cc
             past/returns.cc past/rights_chain.cc past/mass_change.cc past/saves.cc past/instant.cc
-            past/snapshot_index.cc past/snapshot_maker.cc)
+            past/snapshot_index.cc past/snapshot_maker.cc past/hidden_files.cc)
 target_link_libraries(kinfs_past PUBLIC kinfs_settle)
 
 add_library(kinfs_restore STATIC restore/archive.cc

@@ -14,6 +14,7 @@
 #include "fs/mount/past_ops.h"
 #include "fs/mount/process_groups.h"
 #include "fs/mount/raw_requests.h"
+#include "fs/past/tree.h"
 
 namespace kinfs::fs {
 namespace {
@@ -29,7 +30,10 @@ void op_init(void* data, fuse_conn_info* conn) {
 
 Result<fuse_session*> new_session(Server& server) {
   fuse_args args = FUSE_ARGS_INIT(0, nullptr);
-  std::string list = "default_permissions,subtype=kinfs,fsname=" + server.options.source;
+  // The private mounts of a backup have a type of their own, so that no command takes them for those of people.
+  const bool is_for_backup = server.options.past != nullptr && server.options.past->shows_hidden_files();
+  std::string list = std::string("default_permissions,subtype=kinfs") + (is_for_backup ? "-backup" : "") +
+                     ",fsname=" + server.options.source;
   if (server.options.allow_other) list += ",allow_other";
   for (const auto& option : server.options.kernel_options) list += "," + option;
   fuse_opt_add_arg(&args, "mount.kinfs");

@@ -413,6 +413,7 @@ std::optional<Refusal> begin(const Options& options, Mount& mount, const Shift& 
   mount.past.emplace(*rows, mount.env, mount.filesystem->shared().rows, ask_past, uid, gid, mount.env.mono_us());
   mount.filesystem->shared().inodes.set_top(top_of(options.volume));
   mount.past->views().set_top(top_of(options.volume));
+  if (options.is_for_backup) mount.past->show_hidden_files({top_of(options.volume), uid, gid, ::geteuid() != 0});
   const auto has = [&](const char* option) {
     return std::find(options.kernel.begin(), options.kernel.end(), option) != options.kernel.end();
   };

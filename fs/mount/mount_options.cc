@@ -23,6 +23,7 @@ constexpr const char* kUsageText =
     "  host_id=HEX   show the own folders and files of the host with this id; for kinfs new-key\n"
     "  instant=HEX   show that instant of the daemon, read-only; for kinfs backup\n"
     "  accounts=FILE show owners by the numbers of another machine's accounts; for kinfs backup --restore\n"
+    "  backup        keep the mount from other commands, and show hidden files in .kinfs; for kinfs backup\n"
     "  pidfile=FILE  gets the number of the process that serves\n"
     "  log=FILE      (the system's log; with -f: standard error)\n"
     "  wait=SECONDS  for a kinfsd that is not there yet (30 for mount(8) and fstab, else 0)\n"
@@ -79,6 +80,7 @@ std::optional<Refusal> take_option(const std::string& word, Options& out) {
     return std::nullopt;
   }
   if (name == "watch") return take_watching(value, out);
+  if (word == "backup") return out.is_for_backup = true, std::nullopt;
   if (name == "wait") {
     const auto* end = value.data() + value.size();
     const auto parsed = std::from_chars(value.data(), end, out.wait_s.emplace());

@@ -34,6 +34,7 @@ struct Options {
   bool is_fake = false;         // mount -f
   bool writes_through = false;  // the mount does not put ahead
   bool allows_others = false;   // asked for; a mount of root always does
+  bool is_for_backup = false;
   bool foreground = false;
   bool debug = false;
 };

@@ -40,7 +40,9 @@ struct BareFolder {
       return std::nullopt;
     // A mount may have begun just now. And the rights of a folder in kinfs would change on all hosts.
     const auto device = fmt::format("{}:{}", major(out.st.st_dev), minor(out.st.st_dev));
-    const auto is_shared = [&](const Mounted& mount) { return mount.device == device && mount.type == kMountType; };
+    const auto is_shared = [&](const Mounted& mount) {
+      return mount.device == device && mount.type.starts_with(kMountType);
+    };
     if (std::ranges::any_of(mount_table(), is_shared)) return std::nullopt;
     return out;
   }

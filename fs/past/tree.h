@@ -11,6 +11,7 @@
 #include "fs/content/file_content.h"
 #include "fs/files/calls.h"
 #include "fs/past/access_check.h"
+#include "fs/past/hidden_files.h"
 
 namespace kinfs::fs {
 
@@ -30,6 +31,9 @@ class PastTree {
   PastViews& views() { return views_; }
   RowClient& rows() { return rows_; }
   Env& env() { return env_; }
+  /// Lets .kinfs show the hidden files in place of the history. Call it before any lookup.
+  void show_hidden_files(const HiddenFiles::Terms& terms) { hidden_.emplace(client_, reader_.snapshots(), terms); }
+  bool shows_hidden_files() const { return hidden_.has_value(); }
 
   /// Returns .kinfs itself, whose lookups are not counted.
   Found top() const;
@@ -69,6 +73,7 @@ class PastTree {
   RowClient& rows_;
   PastReader reader_;
   PastViews views_;
+  std::optional<HiddenFiles> hidden_;
   BlockCache blocks_;
   std::map<std::uint64_t, Known> nodes_;
   std::map<std::uint64_t, std::shared_ptr<Handle>> handles_;

@@ -56,7 +56,7 @@ class CallerHold {
  public:
   CallerHold() {
     for (const auto& mount : fs::mount_table()) {
-      if (is_kinfs(mount)) devices_.insert(mount.device);
+      if (mount.type.starts_with(fs::kMountType)) devices_.insert(mount.device);
     }
     // These carry out the sleep.
     for (auto pid = ::getpid(); pid > 0 && spared_.insert(std::to_string(pid)).second;) {
