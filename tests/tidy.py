@@ -83,8 +83,8 @@ CLI_FOLDERS = {
     "common": "", "tree": "", "watch": "tree", "ignore": "tree", "local": "tree ignore", "pins": "local",
     "conflicts": "tree ignore", "history": "tree local", "import": "tree ignore local pins",
     "kv": "", "people": "kv", "export": "tree local import people", "setup": "people", "state": "", "lab": "setup",
-    "help": "", "backup": "tree local setup kv", "desktop": "tree conflicts setup", "clone": "tree local people setup",
-    "share": "tree people setup backup",
+    "help": "", "backup": "tree local history setup kv", "desktop": "tree conflicts setup",
+    "clone": "tree local people setup", "share": "tree people setup backup",
 }
 
 # Parts of a folder -> the parts whose headers they may include. Between folders, the build holds the order.

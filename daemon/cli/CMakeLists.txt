@@ -37,7 +37,7 @@ target_sources(kinfs_cli PRIVATE setup/remounts.cc clone/new_key.cc clone/own_it
 target_sources(kinfs_cli PRIVATE lab/lab.cc lab/lab_hosts.cc lab/lab_state.cc)
 target_sources(kinfs_cli PRIVATE help/completion.cc help/help.cc help/outline.cc)
 target_sources(kinfs_cli PRIVATE backup/backup.cc backup/backup_files.cc backup/backup_log.cc backup/backup_sources.cc
-               backup/inventory.cc backup/restic.cc backup/same_disk.cc backup/shell_variables.cc)
+               backup/restic.cc backup/same_disk.cc backup/shell_variables.cc)
 target_sources(kinfs_cli PRIVATE desktop/notices.cc desktop/notify.cc desktop/troubles.cc)
 target_sources(kinfs_cli PRIVATE people/people.cc people/register.cc people/who_is_who.cc share/group_folder.cc
                share/share.cc backup/all_shares.cc setup/invite.cc common/other_shares.cc setup/other_hosts.cc)

@@ -152,8 +152,8 @@ if(TARGET kinfs AND TARGET kinfsd AND TARGET mount.kinfs)
   kinfs_e2e(notices 50 QUICK Conflicts)
   kinfs_e2e(backup 200 QUICK OneHost.test_every_volume_is_saved_and_only_changes_are_read
             OneHost.test_a_made_up_password_needs_attention_until_it_is_confirmed
-            OneHost.test_a_mount_that_is_down_fails_the_backup)
-  kinfs_e2e(backup_upkeep 200 QUICK Refill.test_volumes_and_rules_come_back)
+            OneHost.test_a_mount_that_is_down_fails_the_backup OneHost.test_a_backup_is_one_instant)
+  kinfs_e2e(backup_upkeep 300 QUICK Refill.test_volumes_and_rules_come_back)
   kinfs_e2e(lent_mounts 15)
   kinfs_e2e(guide 25)
   kinfs_e2e(team_guide 60 PROCESSORS 2)

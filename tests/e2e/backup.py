@@ -18,6 +18,7 @@ from ssh_server import SshServer, keep_etc_apart
 PAGE = read(os.path.join(os.path.dirname(os.path.abspath(__file__)), "../../man/kinfs-backup.7")).decode()
 REPOSITORY = "/srv/disk/backup"
 PASSWORD = "/etc/kinfs/backup.password"
+HIDDEN = "/run/kinfs-backup/@hidden/home"
 SYSTEMCTL = """#!/bin/sh
 echo "$*" >>/srv/systemctl.log
 case "$*" in
@@ -135,41 +136,41 @@ class OneHost(Backups):
         self.confirm(host)
         self.assertNotIn("has failed", host.must("kinfs", "status"))
 
-    def while_restic_reads(self, action):
-        """Starts a backup, and calls `action` after restic has listed the top, and before it has come to `photos`."""
+    def backup_after(self, script):
+        """Makes a backup, in which `script` runs after the instant is taken and before restic reads a file."""
+        write(self.host.path("/srv/restic"), f"""#!/bin/sh
+[ $1 != backup ] || (cd /; set -e; {script}) >/srv/said 2>&1 || exit 99
+exec {shutil.which("restic")} "$@" """)
+        os.chmod(self.host.path("/srv/restic"), 0o755)
+        return self.host.run("sh", "-c", f"PATH=/srv:$PATH kinfs backup {REPOSITORY}")
+
+    def test_a_backup_is_one_instant(self):
         host = self.host
-        host.must("sh", "-ec", f"cd {SHARED}; echo sea > photos/beach; date +%N > a; : >/srv/trace")
-        stop = ("strace", "-fo", "/srv/trace", "-P", SHARED + "/a", "-e", "inject=openat:signal=STOP:when=1")
-        running = subprocess.Popen([*host.enter, *stop, e2e.program("kinfs"), "backup", REPOSITORY])
-        wait_until(lambda: b"stopped by SIGSTOP" in read(host.path("/srv/trace")), 60, "restic opens the first file")
-        action()
-        wait_until(lambda: host.signal(signal.SIGCONT, "restic") or running.poll() is not None, 60, "the backup ends")
-        return running.returncode
+        host.must("sh", "-ec", f"cd {SHARED}; kinfs local photos/cache; echo own >photos/cache/thumbnail")
+        before = described(self.on(host, ""))
+        self.says(self.backup_after(f"""cd {SHARED}; echo later >letters/one; mv letters z; rm film; echo new >new
+            echo later >photos/cache/thumbnail; kinfs sync; cd /; kinfs status || :; kinfs local --list"""), DONE)
+        self.assertNotIn("kinfs-backup", read(host.path("/srv/said")).decode())  # other commands see no private mount
+        self.restic(host, "restore", "latest", "--tag=kinfs", "--target=/srv/back")
+        self.assertEqual(described(host.path("/srv/back" + SHARED)), before)
+        self.assertEqual(host.must("stat", "-c%a:%u", "/srv/back/srv"), host.must("stat", "-c%a:%u", "/srv"))
 
-    def test_a_folder_that_is_renamed_meanwhile_is_saved(self):
-        self.assertEqual(self.while_restic_reads(lambda: self.host.must("mv", SHARED + "/photos", SHARED + "/z")), DONE)
-        self.assertEqual(self.restic(self.host, "dump", "--tag", "kinfs", "latest", SHARED + "/z/beach"), "sea\n")
+    def test_the_backup_of_an_earlier_release_saves_the_reading(self):
+        self.host.must("sh", "-c", f"umask 077; echo secret >{PASSWORD}")
+        self.restic(self.host, "init")
+        self.restic(self.host, "backup", "--tag=kinfs", "--host=host1", SHARED)
+        self.backup(self.host, DONE, "of which 0 had to be read")
 
-    def test_only_a_checked_backup_gets_the_tag(self):
-        self.assertEqual(self.while_restic_reads(lambda: self.host.kill("restic")), UNREACHABLE)  # its lock stays
-        self.assertEqual(self.while_restic_reads(lambda: self.host.must("umount", "-l", SHARED)), UNREACHABLE)
-        self.assertNotIn(["kinfs"], self.tags(self.host))
-        self.host.start()
-        self.backup(self.host, DONE)
-        self.assertEqual(self.tags(self.host)[-1], ["kinfs"])
-
-    def test_a_folder_that_is_moved_in_each_attempt_fails_the_backup(self):
+    def test_only_a_whole_backup_gets_the_tag(self):
         host = self.host
-        # This restic has the folder out of its sight during each backup, and so says nothing of it.
-        write(host.path("/srv/restic"), f"""#!/bin/sh
-[ $1 != backup ] || mv {SHARED}/letters {SHARED}/.away
-[ $1 != backup ] || set -- backup --exclude=.away $(shift; echo "$@")
-{shutil.which("restic")} "$@" || exit
-[ $1 != backup ] || mv {SHARED}/.away {SHARED}/letters""")
-        os.chmod(host.path("/srv/restic"), 0o755)
-        self.says(host.run("sh", "-c", f"PATH=/srv:$PATH kinfs backup {REPOSITORY}"), ATTENTION,
-                  f"(1):\n  {SHARED}/letters\n", "incomplete")
+        self.says(self.backup_after(f"umount -l /run/kinfs-backup/@instant{SHARED}"), UNREACHABLE, "was unmounted")
+        self.backup_after("kill -KILL $PPID; exit 1")
+        self.assertIn("@instant", host.must("findmnt", "-rn"))
         self.assertNotIn(["kinfs"], self.tags(host))
+        self.backup(host, DONE)
+        self.assertEqual(self.tags(host)[-1], ["kinfs"])
+        self.assertNotIn("@instant", host.must("findmnt", "-rn"))
+        self.assertEqual(os.listdir(host.path("/run/kinfs-backup")), [])
 
     def test_the_lock_of_a_dead_program_is_removed(self):
         host = self.host
@@ -278,6 +279,39 @@ class Unreadable(Backups):
         self.backup(laptop, DONE, "has 2 files")
 
 
+class Hidden(Backups):
+    COUNT = 2
+
+    def contents(self, host, folder):
+        """Returns the lines of the files below a folder of the last backup, by paths without the times of saves."""
+        host.must("rm", "-rf", "/srv/back")
+        self.restic(host, "restore", "latest", "--tag=kinfs", "--target=/srv/back")
+        lines = host.must("sh", "-ec", f"cd /srv/back{folder}; grep -r ''").splitlines()
+        return sorted(re.sub(r"\.\d{4}-\d\d-\d\dT\d{6}Z(-\w+)(-\d)?", r"\1", line) for line in lines)
+
+    def test_all_that_the_host_stores_is_saved_once(self):
+        server, laptop = self.hosts.all
+        self.start_cluster(server)
+        self.join(laptop, self.invite(server), "--mount", SHARED, "--roaming")
+        server.must("sh", "-ec", f"""cd {SHARED}; mkdir app photos thesis gone; echo shared >app/.env
+            kinfs per-host app/.env; echo server >app/.env
+            kinfs volume create photos --files; kinfs mount photos photos
+            echo beach >photos/beach; echo same >thesis/notes; echo first >thesis/text.txt; seq -s. 9000 >gone/long
+            echo linked >gone/one; ln gone/one gone/two; kinfs snapshot create one .; kinfs snapshot create two thesis
+            echo history >thesis/text.txt; echo last >thesis/text.txt; rm -r gone; mv thesis book""")
+        laptop.must("sh", "-ec", f"cd {SHARED}; kinfs sync; echo laptop >app/.env; echo lake >photos/lake; kinfs sync")
+        self.backup(server, DONE, f"{SHARED}/photos is at /run/kinfs-backup/photos")
+        self.assertEqual(self.contents(server, SHARED),
+                         ["app/.env:server", "book/notes:same", "book/text.txt:last", "photos/lake:lake"])
+        self.assertEqual(read(server.path("/srv/back/run/kinfs-backup/photos/beach")), b"beach\n")
+        hidden = [line.replace("gone/two", "gone/one") for line in self.contents(server, HIDDEN)]
+        self.assertEqual(hidden, ["hosts/host2/app/.env:laptop", "shared/app/.env:shared",
+                                  "snapshots/gone/long-host1:" + ".".join(map(str, range(1, 9001))),
+                                  "snapshots/gone/one-host1:linked", "snapshots/thesis/text-host1.txt:first"])
+        server.must("sh", "-ec", f"cd {SHARED}; kinfs snapshot create three .; kinfs snapshot remove one")
+        self.backup(server, DONE, "has 8 files", "of which 0 had to be read")
+
+
 class Daily(Backups):
     COUNT = 2
 
@@ -335,7 +369,9 @@ class Daily(Backups):
                             "/srv/home", "HOME=/srv/home", "XDG_RUNTIME_DIR=/run/user/65534",
                             "PATH=/run/bin:/usr/bin:/usr/sbin", "sh", "-ec", script)
         self.says(user("kinfs init --user --mount ~/Shared; echo dear > ~/Shared/letter"), DONE)
-        self.says(user("XDG_STATE_HOME=~/state kinfs backup --daily ~/disk"), DONE, "while you are logged in")
+        self.says(user("cd Shared; echo old >closed; chmod 0 closed; kinfs snapshot create one .; rm -f closed"), DONE)
+        self.says(user("XDG_STATE_HOME=~/state kinfs backup --daily ~/disk"), DONE, "while you are logged in",
+                  "has 2 files")
         self.assertIn("--user start kinfs-backup.timer", read(host.path("/srv/systemctl.log")).decode())
         self.says(user(self.command_of(host, "/srv/home/.config/systemd/user/kinfs-backup.service")), DONE)
         self.assertFalse(os.path.exists(host.path("/srv/home/.local/state/kinfs/backup")))

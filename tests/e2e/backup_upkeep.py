@@ -194,11 +194,24 @@ class Refill(backup.Backups):
     def test_a_volume_inside_another_one_stays_apart(self) -> None:
         self.old.must("sh", "-ec", f"""cd {SHARED}; kinfs volume create music --files; mkdir music
             kinfs mount music music; echo tune >music/song""")
-        self.backup(self.old, DONE, f"{SHARED}/music (files of the outer volume")
+        self.backup(self.old, DONE)
+        self.assertEqual(self.restic(self.old, "dump", "latest", f"{SHARED}/music/song"), "tune\n")
         self.restore(self.move_the_disk(), DONE, "mount --keep music")
         self.assertEqual(os.listdir(self.on(self.new, "music")), [])
         self.new.must("kinfs", "mount", "music", f"{SHARED}/music")
         self.assertEqual(described(self.on(self.new, "")), described(self.on(self.old, "")))
+
+    def test_covered_files_come_back_and_hidden_ones_are_named(self) -> None:
+        self.old.must("sh", "-ec", f"""cd {SHARED}; kinfs volume create music --files; mkdir music /srv/again
+            kinfs mount music music; echo tune >music/song; mount --bind . /srv/again; mount --make-private /srv/again
+            echo covered >/srv/again/music/list; umount /srv/again
+            echo shared >settings; kinfs per-host settings; echo own >settings""")
+        self.restore(self.move_the_disk(), DONE, "--include /run/kinfs-backup/@hidden")
+        self.assertEqual(os.listdir(self.on(self.new, "music")), ["list"])
+        self.assertEqual(read(self.on(self.new, "settings")), b"own\n")
+        self.assertNotIn("@hidden", self.new.must("find", "/run/kinfs-backup"))
+        song = self.new.must("sh", "-ec", "mkdir /srv/tunes; kinfs mount music /srv/tunes; cat /srv/tunes/song")
+        self.assertEqual(song, "tune\n")
 
     def test_a_damaged_backup_leads_to_an_earlier_one(self) -> None:
         write(self.new.path(PASSWORD), self.move_the_disk())

@@ -176,6 +176,7 @@ class Backups(OnADesktop):
     def test_an_overdue_backup_is_told_without_its_place(self):
         settings = {**os.environ, "XDG_CONFIG_HOME": self.home + "/root", "XDG_STATE_HOME": self.home + "/root"}
         library = glob.glob("/usr/lib/*/faketime/libfaketimeMT.so.1")[0]
+        must("cp", e2e.program("mount.kinfs"), os.path.dirname(self.for_users))  # for the backup's private mount
         done = run("unshare", "--mount", "sh", "-c", 'mount -t tmpfs none ~root; exec "$@"', "sh", "env",
                    f"LD_PRELOAD={library}", "FAKETIME=-3d", "NO_FAKE_STAT=1", "FAKETIME_DONT_FAKE_MONOTONIC=1",
                    self.for_users, "--socket", self.lab.state("host1", "kinfsd.sock"),

@@ -2,15 +2,12 @@
 
 #include <fmt/format.h>
 #include <fmt/ranges.h>
-#include <sys/stat.h>
 #include <unistd.h>
 
 #include "cluster/net/event_loop.h"
 #include "daemon/cli/backup/backup_files.h"
 #include "daemon/cli/backup/backup_log.h"
 #include "daemon/cli/backup/backup_sources.h"
-#include "daemon/cli/backup/contents.h"
-#include "daemon/cli/backup/inventory.h"
 #include "daemon/cli/backup/refill.h"
 #include "daemon/cli/backup/same_disk.h"
 #include "daemon/cli/common/conflict_search.h"
@@ -26,25 +23,13 @@ namespace kinfs::daemon {
 namespace {
 
 constexpr std::size_t kMostFailureBytes = 500;
-/// A file that a program replaces all the time may fail once without being damaged, and each attempt may miss files
-/// that are moved meanwhile.
-constexpr int kBackupAttempts = 3;
 
-/// Whether a program has removed the file after restic had listed it. restic's JSON cannot name a path that is not
-/// UTF-8.
-bool has_vanished(const std::string& path) {
-  struct stat st {};
-  return path.starts_with('/') && path.find("\uFFFD") == std::string::npos && ::lstat(path.c_str(), &st) != 0 &&
-         errno == ENOENT;
-}
-
-/// Prints `paths` below `heading`, and returns the failure of a backup that lacks them.
-tl::unexpected<Error> incomplete_backup(const std::string& heading, const std::vector<std::string>& paths,
-                                        std::string_view way_out) {
-  print_paths(heading + ", so the backup lacks them", paths);
-  return fail(Errc::kNotFound,
-              fmt::format("the backup is incomplete, since it lacks {}{}. {}", pasteable(paths.front()),
-                          paths.size() > 1 ? fmt::format(" and {} more", paths.size() - 1) : "", way_out));
+/// Returns the failure of a backup that lacks `paths`, which must not be empty.
+Error incomplete_backup(const std::vector<std::string>& paths) {
+  return {Errc::kNotFound,
+          fmt::format("the backup is incomplete, since it lacks {}{}. `kinfs status` names lost files, "
+                      "and the files of other users need a backup by root",
+                      pasteable(paths.front()), paths.size() > 1 ? fmt::format(" and {} more", paths.size() - 1) : "")};
 }
 
 /// One run of the command for one repository.
@@ -281,44 +266,21 @@ Error BackupRun::explained(const Restic& restic, Error error) const {
                       freed ? error.text : freed.error().text)};
 }
 
+/// Hidden files that cannot be read stay in Saved::unread. The backup counts without them: a damaged snapshot must not
+/// leave a restore with nothing but old backups.
 Result<Restic::Saved> BackupRun::save(const Restic& restic) {
-  BackupSources sources;
-  auto opened = Session::open(socket_).and_then(
-      [&](Session session) { return sources.open(session, status_, socket_, files_.mounts_folder()); });
-  if (!opened) return pass(std::move(opened));
-  for (int attempt = 1;; ++attempt) {
-    auto paths = sources.folders();
-    const Inventory inventory(paths);
-    const auto list_rules = [&] { return BackupContents::of(sources.folders(), status_); };
-    const auto rules = list_rules();
-    const auto contents = rules.file_text();
-    paths.push_back(absolute_path(files_.mounts_folder()) + "/" + kContentsFile);
-    auto saved = write_whole_file(paths.back(), contents, 0600).and_then([&] {
-      return restic.save(status_.node.name, paths, own_tag_);
-    });
-    ::unlink(paths.back().c_str());
-    if (!saved) return saved;
-    saved->leave_out_new_file(contents.size());
-    auto gaps = inventory.gaps_of(restic, saved->snapshot);
-    if (!gaps) return pass(std::move(gaps));
-    if (auto whole = sources.check_still_mounted(); !whole) return pass(std::move(whole));
-    std::erase_if(saved->unread, has_vanished);
-    // A file that is gone may live on as a copy, as after a move to another volume.
-    const bool has_rules = rules.is_whole && rules.volumes == list_rules().volumes;
-    if (saved->unread.empty() && gaps->missed.empty() && has_rules && (gaps->removed.empty() || attempt > 1)) {
-      print_paths("These were removed or replaced during the backup, so it lacks them", gaps->removed);
-      sources.print_left_out(status_);
-      return finish(restic, saved->snapshot).and_then([&saved] { return saved; });
-    }
-    if (attempt < kBackupAttempts) continue;
-    if (saved->unread.empty() && gaps->missed.empty())
-      return fail(Errc::kNotFound,
-                  "the backup is incomplete, since local folders or their rules kept changing; run it again");
-    if (saved->unread.empty())
-      return incomplete_backup("These were moved meanwhile", gaps->missed, "Run it again when fewer files are moved");
-    return incomplete_backup("These cannot be read", saved->unread,
-                             "`kinfs status` names lost files, and the files of other users need a backup by root");
-  }
+  BackupSources sources(socket_, files_.mounts_folder());
+  auto saved = sources.open(status_).and_then(
+      [&] { return restic.save(status_.node.name, sources.root(), sources.paths(), own_tag_); });
+  if (!saved) return saved;
+  saved->leave_out_new_file(sources.contents_bytes());
+  if (auto whole = sources.end(); !whole) return pass(std::move(whole));
+  auto& unread = saved->unread;
+  const auto hidden = std::ranges::stable_partition(unread, [&](const auto& path) { return !sources.is_hidden(path); });
+  print_paths("These cannot be read, so the backup lacks them", unread);
+  if (hidden.size() < unread.size()) return tl::unexpected(incomplete_backup(unread));
+  sources.print_notes();
+  return saved;
 }
 
 bool BackupRun::tell_cluster(Result<Restic::Saved> saved) {
@@ -337,6 +299,7 @@ bool BackupRun::tell_cluster(Result<Restic::Saved> saved) {
     // The timer runs again, so the status must watch it again.
     if (options_.is_scheduled) claim_daily(record_.good_ms);
   }
+  if (saved && !saved->unread.empty()) saved = tl::unexpected(incomplete_backup(saved->unread));
   record_.failed_ms = saved ? 0 : cluster::EventLoop::wall_ms();
   record_.failure =
       saved ? "" : saved.error().text.substr(0, std::min(saved.error().text.find('\n'), kMostFailureBytes));
@@ -377,11 +340,14 @@ int BackupRun::run() {
   const auto saved = open_repository().and_then([this](const Restic& restic) {
     return (options_.is_daily ? set_up_daily(restic) : choose_thinning(restic, /*is_new=*/false))
         .and_then([&] { return save(restic); })
+        .and_then(
+            [&](const Restic::Saved& done) { return finish(restic, done.snapshot).map([&done] { return done; }); })
         .map_error([&](Error error) { return explained(restic, std::move(error)); });
   });
   if (saved) print_success(*saved);
   const bool is_told = tell_cluster(saved);
   if (!saved) return give_up(saved.error());
+  if (!saved->unread.empty()) return give_up(incomplete_backup(saved->unread));
   if (is_on_same_disk_) complain("this backup does not count: " + same_disk_error().text);
   return is_told && !lacks_timer_ && !is_on_same_disk_ ? kExitDone : kExitAttention;
 }

@@ -212,6 +212,10 @@ Result<Environment> BackupFiles::environment(const std::string& given_file, bool
     std::erase_if(out, names_password);
     out[kPasswordFileVariable] = given_file.empty() ? password_file() : given_file;
   }
+  // restic saves the files in another working directory.
+  for (const char* name : {kPasswordFileVariable, "RESTIC_CACHE_DIR", "RESTIC_CACERT", "RESTIC_TLS_CLIENT_CERT"}) {
+    if (out.contains(name) && !out[name].empty() && !out[name].starts_with('/')) out[name] = absolute_path(out[name]);
+  }
   if (const auto file = out.find(kPasswordFileVariable); file != out.end()) {
     if (auto good = check_is_secret(file->second); !good) return pass(std::move(good));
     if (file->second != password_file() && !path_exists(file->second))

@@ -30,7 +30,7 @@ class BackupFiles {
   const std::string& stem() const { return stem_; }
   std::string password_file() const { return stem_ + kPasswordEnding; }
   std::string variables_file() const { return stem_ + kVariablesEnding; }
-  /// Returns the folder below which volumes without a mount are mounted during a backup.
+  /// Returns the folder below which a backup or a restore has its private mounts.
   const std::string& mounts_folder() const { return mounts_folder_; }
 
   /// Keeps other backups of this host away while the result lives. Fails with kBusy.

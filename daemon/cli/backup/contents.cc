@@ -7,7 +7,6 @@
 
 #include "daemon/cli/backup/backup_log.h"
 #include "daemon/cli/common/instances.h"
-#include "daemon/cli/common/volume_lookup.h"
 #include "daemon/cli/local/per_host.h"
 #include "daemon/cli/setup/folders.h"
 #include "fs/format/fields.h"
@@ -98,15 +97,16 @@ void add_clashes(const char* kind, const fs::Accounts::Numbers& then, const fs::
 
 }  // namespace
 
-BackupContents BackupContents::of(const std::vector<std::string>& tops, const Status& status) {
-  BackupContents out{.accounts = fs::People{fs::Accounts::of_this_machine(), {}}.text(),
+Result<BackupContents> BackupContents::of(std::vector<Volume> volumes, const std::string& root, const Status& status) {
+  BackupContents out{.volumes = std::move(volumes),
+                     .accounts = fs::People{fs::Accounts::of_this_machine(), {}}.text(),
                      .host_key = own_key_in(status),
                      .share = own_instance_name()};
   const auto& data = status.disk.path;
   if (!lies_in(data, system_data_dir()) && !lies_in(data, xdg_directory("XDG_DATA_HOME", ".local/share")))
     out.data_dir = data;
-  for (const auto& top : tops) {
-    auto& volume = out.volumes.emplace_back(Volume{volume_at(top), top, {}});
+  for (auto& volume : out.volumes) {
+    const auto top = root + volume.path;
     std::error_code ignored;
     out.has_names |= !std::filesystem::is_empty(top, ignored);
     const int code = visit_shared_folders(OpenPath::folder(top), [&](const OpenPath& folder) {
@@ -118,7 +118,8 @@ BackupContents BackupContents::of(const std::vector<std::string>& tops, const St
         if (!rules.empty()) volume.folders.push_back({folder.path().substr(top.size()), std::move(rules)});
       });
     });
-    out.is_whole &= code <= kExitAttention;  // a folder may have been removed meanwhile
+    if (code != kExitDone)
+      return fail(Errc::kUnavailable, "cannot read the rules of all folders in " + printable(volume.path));
   }
   for (const auto& one : instances()) {
     if (one.name != own_instance_name()) out.other_shares.push_back(one.name);

@@ -14,6 +14,10 @@ namespace kinfs::daemon {
 
 /// The name of that file. No volume can have it.
 inline constexpr const char* kContentsFile = "@contents";
+/// This folder lies beside it, and has the hidden files (fs/past/hidden_files.h) of each volume.
+inline constexpr const char* kHiddenFolder = "@hidden";
+/// restic reads all paths of a backup below a folder of this name, and lists them with it.
+inline constexpr const char* kInstantFolder = "@instant";
 
 struct BackupContents {
   /// A folder that has rules, or is the top of a local one.
@@ -21,16 +25,13 @@ struct BackupContents {
     std::string path;   // below the top of the volume; empty or with a slash in front
     std::string about;  // a settle::Folder
     static auto fields(auto& v) { return std::tie(v.path, v.about); }
-    bool operator==(const Folder&) const = default;
   };
   struct Volume {
     std::string name;
     std::string path;                         // in the backup
-    std::vector<Folder> folders;              // each before those below it
+    std::vector<Folder> folders = {};         // each before those below it
     std::vector<std::string> own_files = {};  // the paths of those that the host had for itself
     static auto fields(auto& v) { return std::tie(v.name, v.path, v.folders, v.own_files); }
-    /// Compares only the rules. Programs may make and remove own files all the time.
-    bool operator==(const Volume& other) const { return name == other.name && folders == other.folders; }
   };
   std::vector<Volume> volumes;
   bool has_names = false;  // some volume is not empty
@@ -43,10 +44,10 @@ struct BackupContents {
   static auto fields(auto& v) {
     return std::tie(v.volumes, v.has_names, v.accounts, v.other_shares, v.host_key, v.share, v.data_dir);
   }
-  bool is_whole = true;  // all rules could be read; this is not stored
 
-  /// `tops` are the mounts of all volumes. Passes over the folders that it cannot read, since restic names these.
-  static BackupContents of(const std::vector<std::string>& tops, const Status& status);
+  /// `volumes` have their names and paths, and are mounted at these paths below `root`. Passes over the folders that
+  /// this user may not read, since restic names these. Fails with kUnavailable if any other rules cannot be read.
+  static Result<BackupContents> of(std::vector<Volume> volumes, const std::string& root, const Status& status);
   /// The file is one line: a JSON array with the packed record in hexadecimal. So it passes through restic's output.
   std::string file_text() const;
   /// Fails with kCorrupt.

@@ -12,7 +12,6 @@
 #include "daemon/cli/backup/backup_log.h"
 #include "daemon/cli/backup/backup_sources.h"
 #include "daemon/cli/backup/contents.h"
-#include "daemon/cli/backup/inventory.h"
 #include "daemon/cli/common/conflict_search.h"
 #include "daemon/cli/common/host_status.h"
 #include "daemon/cli/common/instances.h"
@@ -21,6 +20,7 @@
 #include "daemon/cli/common/volume_lookup.h"
 #include "daemon/cli/kv/volumes.h"
 #include "daemon/cli/local/ignored_files.h"
+#include "daemon/cli/setup/folders.h"
 #include "daemon/cli/tree/file_copy.h"
 #include "fs/merge/siblings.h"
 #include "fs/mount/kept_ids.h"
@@ -29,6 +29,8 @@
 namespace kinfs::daemon {
 namespace {
 
+constexpr std::size_t kIdDigits = 8;
+
 struct Candidate {
   Restic::Listed backup;
   BackupContents contents;
@@ -36,7 +38,6 @@ struct Candidate {
 
 /// Returns a further line for a message.
 std::string as_choice(const Restic::Listed& backup) {
-  constexpr std::size_t kIdDigits = 8;
   return fmt::format("\n  --from {}   ({}, {})", backup.id.substr(0, kIdDigits), printable(backup.host),
                      printable(backup.time));
 }
@@ -101,6 +102,9 @@ class Refill {
  private:
   Result<std::vector<Candidate>> candidates(const Restic& restic, const std::string& unfinished) const;
   Result<void> choose(const Restic& restic, const std::string& unfinished);
+  std::string hidden_folder() const {
+    return folder_above(contents_path_in(backup_).value_or("/")) + "/" + kHiddenFolder;
+  }
   bool goes_by_names() const;
   Result<void> check_may_begin() const;
   Result<void> mount_volumes(PassingMounts& mounts) const;
@@ -253,10 +257,21 @@ void Refill::print_absent_people() const {
 
 void Refill::print_next_steps(const Restic& restic) const {
   std::vector<std::string> siblings;
-  (void)restic.list(backup_.id, [&siblings](const std::string& path) {
-    if (fs::parse_sibling_name(path.substr(path.rfind('/') + 1))) siblings.push_back(path);
+  const auto hidden = hidden_folder();
+  bool has_hidden = false;
+  (void)restic.list(backup_.id, [&](const std::string& path) {
+    has_hidden |= path == hidden;
+    if (!path.starts_with(hidden + "/") && fs::parse_sibling_name(path.substr(path.rfind('/') + 1)))
+      siblings.push_back(path);
   });
   print_paths("These were siblings, and are plain files now; choose among their versions with mv and rm", siblings);
+  if (has_hidden) {
+    fmt::print(
+        "The backup also has files that {} did not show, such as the own files of other hosts and the versions of "
+        "snapshots. To get them, run:\n  restic -r {} restore {} --include {} --target DIR\n",
+        printable(backup_.host), pasteable(shown_repository(repository_)), backup_.id.substr(0, kIdDigits),
+        pasteable(hidden));
+  }
   print_absent_people();
   const auto mounted = mounted_volumes(socket_);
   const auto command = kinfs_command(socket_);
@@ -291,7 +306,7 @@ Result<void> Refill::run() {
              .and_then([&] { return files_.note_unfinished(backup_.tree); })
              .and_then([&] { return unfinished.empty() ? Result<void>() : remove_obstacles(*restic); })
              .and_then([&] { return for_each_volume(prepare_volume); })
-             .and_then([&] { return restic->restore(backup_.id, target_); })
+             .and_then([&] { return restic->restore(backup_.id, target_, hidden_folder()); })
              .and_then([&] { return for_each_volume(finish_volume); })
              .and_then([&] { return mounts.end(socket_); })
              .and_then([&] { return files_.note_unfinished(""); });
@@ -328,7 +343,10 @@ Result<Restic> open_for_restore(const BackupOptions& options, const BackupFiles&
 std::optional<std::string> contents_path_in(const Restic::Listed& backup) {
   const auto file = std::ranges::find_if(
       backup.paths, [](const std::string& path) { return path.ends_with(std::string("/") + kContentsFile); });
-  return file != backup.paths.end() ? std::optional(*file) : std::nullopt;
+  if (file == backup.paths.end()) return std::nullopt;
+  const auto root = fmt::format("/{}/", kInstantFolder);
+  const auto at = file->find(root);
+  return at == std::string::npos ? *file : file->substr(at + root.size() - 1);
 }
 
 int refill(const BackupOptions& options, const std::string& socket, const Status& status,

@@ -39,6 +39,14 @@ tl::unexpected<Error> failure_of_restic(const std::string& words) {
 
 }  // namespace
 
+std::size_t hash_of_path(const std::string& path) {
+  constexpr std::string_view kReplacement = "\uFFFD";
+  auto text = Json(path).dump(-1, ' ', false, Json::error_handler_t::ignore);
+  for (auto at = text.find(kReplacement); at != std::string::npos; at = text.find(kReplacement, at))
+    text.erase(at, kReplacement.size());
+  return std::hash<std::string>()(text);
+}
+
 Result<Restic> Restic::find(Environment environment, bool is_unattended) {
   auto program = find_in_path("restic", environment["PATH"]);
   if (!program) return fail(Errc::kRefused, "backups need the program restic; install it: apt install restic");
@@ -46,7 +54,8 @@ Result<Restic> Restic::find(Environment environment, bool is_unattended) {
   return Restic(std::move(*program), std::move(environment), is_unattended);
 }
 
-Result<Restic::Ended> Restic::run(std::vector<std::string> words, const std::function<void(const Json&)>& take) const {
+Result<Restic::Ended> Restic::run(std::vector<std::string> words, const std::function<void(const Json&)>& take,
+                                  const std::string& folder) const {
   Ended out;
   const auto take_line = [&](const std::string& line) {
     const auto json = Json::parse(line, nullptr, /*allow_exceptions=*/false);
@@ -68,6 +77,7 @@ Result<Restic::Ended> Restic::run(std::vector<std::string> words, const std::fun
   std::vector<std::string> variables;
   for (const auto& [name, value] : environment_) variables.push_back(fmt::format("{}={}", name, value));
   words.insert(words.begin(), program_);
+  if (!folder.empty()) words.insert(words.begin(), {"/usr/bin/env", "--chdir=" + folder});
   auto code = run_program(
       words, {.output = split, .environment = variables, .has_own_session = is_unattended_, .may_clean_up = true});
   if (!code) return pass(std::move(code));
@@ -162,33 +172,48 @@ Result<Json> Restic::read(const std::string& snapshot, const std::string& path) 
   });
 }
 
-Result<void> Restic::restore(const std::string& snapshot, const std::string& target) const {
-  return run_to_success({"restore", "--no-lock", "--target=" + target, snapshot});
+Result<void> Restic::restore(const std::string& snapshot, const std::string& target,
+                             const std::string& left_out) const {
+  std::string pattern;
+  for (const char c : left_out)
+    pattern += std::string_view("\\*?[").find(c) == std::string_view::npos ? std::string{c} : std::string{'\\', c};
+  return run_to_success({"restore", "--no-lock", "--target=" + target, "--exclude=" + pattern, snapshot});
 }
 
-Result<Restic::Saved> Restic::save(const std::string& host, const std::vector<std::string>& folders,
-                                   const std::string& own_tag) const {
+/// A snapshot has a relative path as if it began at "/". By itself, restic would compare the files only with a snapshot
+/// of the very same list of paths.
+Result<Restic::Saved> Restic::save(const std::string& host, const std::string& root,
+                                   const std::vector<std::string>& paths, const std::string& own_tag) const {
   // If this fails, the backup says what is wrong.
   if (auto unlocked = run({"unlock"}); !unlocked) return pass(std::move(unlocked));
   std::vector<std::string> words{"backup", "--json", "--one-file-system", "--tag=incomplete", "--host=" + host};
   if (!own_tag.empty()) words.push_back("--tag=" + own_tag);
+  const auto earlier = snapshots().value_or(std::vector<Listed>());
+  if (const auto last = std::ranges::find(earlier, host, &Listed::host); last != earlier.end())
+    words.push_back("--parent=" + last->id);
   words.emplace_back("--");
-  words.insert(words.end(), folders.begin(), folders.end());
+  for (const auto& path : paths) words.push_back(path.substr(1));
   Saved out;
   ProgressLine progress;
-  auto ended = run(std::move(words), [&](const Json& line) {
+  const auto take = [&](const Json& line) {
     const auto type = line.value("message_type", "");
     const auto number = [&line](const char* name) { return line.value(name, std::uint64_t{0}); };
     if (type == "status") progress.show(saving_stage(line));
     // The scan only estimates the size.
-    if (type == "error" && line.value("during", "") != "scan") out.unread.push_back(line.value("item", ""));
+    if (type == "error" && line.value("during", "") != "scan") {
+      const auto item = line.value("item", "");
+      out.unread.push_back(item.starts_with(root)  ? item.substr(root.size())
+                           : item.starts_with('/') ? item
+                                                   : "/" + item);
+    }
     if (type != "summary") return;
     out.snapshot = line.value("snapshot_id", "");
     out.files = number("total_files_processed");
     out.bytes = number("total_bytes_processed");
     out.read_files = number("files_new") + number("files_changed");
     out.added_bytes = number("data_added");
-  });
+  };
+  auto ended = run(std::move(words), take, root);
   if (!ended) return pass(std::move(ended));
   const bool is_explained = ended->code == 0 || (ended->code == kSomeFilesUnread && !out.unread.empty());
   if (is_explained && !out.snapshot.empty()) return out;

@@ -18,6 +18,9 @@ namespace kinfs::daemon {
 /// Begins the tag of the snapshots that one host may thin.
 inline constexpr const char* kOwnTagPrefix = "thinned-by-";
 
+/// Returns a hash that a path shares with its form in restic's JSON, which has U+FFFD for each byte that is not UTF-8.
+std::size_t hash_of_path(const std::string& path);
+
 class Restic {
  public:
   /// `environment` is all that restic gets, and names the repository and the password. If the run `is_unattended`,
@@ -31,7 +34,7 @@ class Restic {
   struct Saved {
     std::string snapshot;
     std::uint64_t files = 0, bytes = 0, read_files = 0, added_bytes = 0;
-    /// The paths that restic could not read. The snapshot lacks them, and may lack more: see Inventory.
+    /// The paths that restic could not read. The snapshot lacks them.
     std::vector<std::string> unread;
     /// Takes a file of this size out of the counts.
     void leave_out_new_file(std::uint64_t size) {
@@ -40,9 +43,10 @@ class Restic {
       bytes -= std::min(bytes, size);
     }
   };
-  /// Saves `folders`, without other file systems below them, and shows the progress. The snapshot gets the tag
-  /// "incomplete", and `own_tag` unless that is empty. First removes the locks of programs that have died.
-  Result<Saved> save(const std::string& host, const std::vector<std::string>& folders,
+  /// Saves the tree at `root` + PATH under each PATH of `paths`, and shows the progress. Reads only the files that
+  /// differ from the last snapshot of `host`. The new one gets the tag "incomplete", and `own_tag` unless that is
+  /// empty. First removes the locks of programs that have died.
+  Result<Saved> save(const std::string& host, const std::string& root, const std::vector<std::string>& paths,
                      const std::string& own_tag) const;
   /// Visits the path of each file and folder in `snapshot`. Each byte that is not UTF-8 comes as U+FFFD.
   Result<void> list(const std::string& snapshot, const std::function<void(const std::string&)>& visit) const;
@@ -70,8 +74,8 @@ class Restic {
   Result<std::vector<Listed>> snapshots() const;
   /// Returns the contents of a file that is one line with a JSON array.
   Result<Json> read(const std::string& snapshot, const std::string& path) const;
-  /// Writes each path of the snapshot below the folder `target`.
-  Result<void> restore(const std::string& snapshot, const std::string& target) const;
+  /// Writes each path of the snapshot below the folder `target`, but for the tree at `left_out`.
+  Result<void> restore(const std::string& snapshot, const std::string& target, const std::string& left_out) const;
 
  private:
   struct Ended {
@@ -80,7 +84,8 @@ class Restic {
   };
   Restic(std::string program, Environment environment, bool is_unattended)
       : program_(std::move(program)), environment_(std::move(environment)), is_unattended_(is_unattended) {}
-  Result<Ended> run(std::vector<std::string> words, const std::function<void(const Json&)>& take = {}) const;
+  Result<Ended> run(std::vector<std::string> words, const std::function<void(const Json&)>& take = {},
+                    const std::string& folder = "") const;
   Result<void> run_to_success(std::vector<std::string> words, const std::function<void(const Json&)>& take = {}) const;
 
   std::string program_;
