@@ -48,19 +48,21 @@ class Snapshots(Past):
             db.execute("create table accounts(number integer primary key, amount, notes)")
             db.executemany("insert into accounts values(?, 0, randomblob(2000))", [(n,) for n in range(100)])
         writers = [self.keep_running(*command)
-                   for command in (("sh", "-c", COMMITS), ("python3", "-c", MOVES), ("python3", "-c", BOOKINGS))]
+                   for command in (("sh", "-ec", COMMITS), ("python3", "-c", MOVES), ("python3", "-c", BOOKINGS))]
         wait_until(lambda: os.listdir(self.path(1, ".git/refs/heads")), 20, "the first commit")
+        taken = [self.take(f"busy{number}") for number in range(8)]
+        self.assertEqual([one.poll() for one in writers], [None] * 3)
+        self.doCleanups()
         amounts = set()
-        for number in range(8):
+        for folder in taken:
             with tempfile.TemporaryDirectory() as copy:
-                shutil.copytree(self.take(f"busy{number}"), copy, dirs_exist_ok=True)
+                shutil.copytree(folder, copy, dirs_exist_ok=True)
                 self.assertEqual(len(glob.glob(copy + "/*/ball")), 1)
                 must("git", "fsck", cwd=copy)
                 with contextlib.closing(sqlite3.connect(copy + "/bank.db")) as db:
                     total, most = db.execute("select sum(amount), max(amount) from accounts").fetchone()
                 self.assertEqual(total, 0)
                 amounts.add(most)
-        self.assertEqual([one.poll() for one in writers], [None] * 3)
         self.assertGreater(len(amounts), 1, "the programs have gone on")
 
     def test_it_has_what_open_files_have_got(self):
