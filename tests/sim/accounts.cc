@@ -69,7 +69,7 @@ Task<Result<Unit>> Accounts::open_books(Books& books) {
   for (const auto& [tray, name] : files) {
     auto handle = co_await create(books, tray, name);
     if (!handle) co_return pass(std::move(handle));
-    books.handles[tray + "/" + name] = *handle;
+    books.handles[fs::joined_path(tray, name)] = *handle;
   }
   co_return co_await mount.files().flush(books.handles.at("in/box/label"));
 }

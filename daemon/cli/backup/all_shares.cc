@@ -34,7 +34,7 @@ std::optional<std::string> share_with_repository(const std::string& given) {
 /// A share keeps the repository that it has had while it was the only one.
 std::string repository_of_share(const std::string& given) {
   const auto share = own_instance_name();
-  const auto below = repository_below(given, share);
+  auto below = repository_below(given, share);
   if (share_with_repository(below) == share) return below;
   return share_with_repository(given).value_or(kDefaultInstance) == share ? given : below;
 }

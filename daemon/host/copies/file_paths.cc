@@ -108,7 +108,7 @@ std::optional<std::string> FilePaths::in_snapshot(const RowFile& file) const {
   if (!top) return std::nullopt;
   // The index knows only the present names, so each of them is looked up in the snapshot.
   const auto way = fs::walk_up(file.place.first, [&](const fs::DirectoryId& id) -> std::optional<fs::NamePlace> {
-    const auto name = name_of(id);
+    auto name = name_of(id);
     if (!name) return std::nullopt;
     for (const auto& one : members(*snapshot, fs::prefix_in_snapshot(*name)).value_or(fs::SnapshotMembers())) {
       const auto row = store_.get({kVolumeHome, file.record->partition_key, one.key}).value_or(Row{});
