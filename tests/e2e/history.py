@@ -240,7 +240,7 @@ class Near(Past):
         slowly = ["strace", "-o", trace, "-e", "trace=ioctl", "-e", "inject=ioctl:delay_exit=2s"]
         with subprocess.Popen([*slowly, e2e.program("kinfs"), "restore", self.path(1, "d")],
                               stdout=subprocess.PIPE, stderr=subprocess.PIPE) as restore:
-            wait_until(lambda: re.search(b"0xd6.*DELAYED", read(trace)), 20, "the restore has called all hosts")
+            wait_until(lambda: re.search(b"0xd7.*DELAYED", read(trace)), 20, "the restore has called all hosts")
             self.lab.cut(3)
             self.assertIn(b"host3 stopped answering", restore.communicate()[1])
         self.assertEqual(restore.returncode, 3)

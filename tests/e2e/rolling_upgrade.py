@@ -101,7 +101,7 @@ class Rolling(Upgrading):
             wait_until(lambda: host.status()["safe"], 60, lambda: host.status()["problems"])
             self.assertEqual((host.status().get("forks", []), host.status()["format"]["behind"]), ([], []))
         last.kill("kinfsd")
-        self.says(last.run(os.path.join(RELEASED, "kinfsd")), REFUSED, "written in format 6", "Nothing was changed")
+        self.says(last.run(os.path.join(RELEASED, "kinfsd")), REFUSED, "written in format 7", "Nothing was changed")
 
 
 class OldPatterns(LabTest):

@@ -19,7 +19,7 @@ FRAMING_BYTES = 90  # at most, that encryption adds to a message
 def counters(path):
     """Asks the daemon at that socket for its counters, which no command prints."""
     # A ClientHeader of wire.proto: version, id, format, time to live, and the request.
-    header = b"\x08\x02\x20\x01\x60\x06\x6d" + struct.pack("<I", 10_000) + b"\x82\x01\x0c\x3a\x0a\x0a\x08counters"
+    header = b"\x08\x02\x20\x01\x60\x07\x6d" + struct.pack("<I", 10_000) + b"\x82\x01\x0c\x3a\x0a\x0a\x08counters"
     with socket.socket(socket.AF_UNIX) as daemon, daemon.makefile("rb") as answers:
         daemon.connect(path)
         daemon.sendall(struct.pack("<II", len(header), 0) + header)

@@ -19,6 +19,8 @@ from joining import ATTENTION, DONE, REFUSED, USAGE, Joining
 from lab import read, wait_until, write
 
 RELEASED = os.environ.get("KINFS_RELEASED", "")
+# Such a release has no `kinfs upgrade`, and goes by user numbers.
+IS_BEFORE_0_6 = bool(RELEASED) and e2e.must(RELEASED + "/kinfs", "--version") < b"kinfs 0.6"
 PROGRAMS = ("kinfs", "kinfsd", "mount.kinfs")
 INSTALLED = os.path.dirname(shutil.which(e2e.program("kinfs")))
 DATA = "/var/lib/kinfs"
@@ -86,7 +88,7 @@ class OneHost(Upgrading):
         host = self.host
         self.found()
         self.says(self.shell("mkdir /srv/view; cd /srv; mount.kinfs home view -o ro,uidmap=0:7 -ouidmap=1:8"), DONE)
-        self.says(host.run("kinfs", "upgrade", "--is-due"), USAGE if RELEASED else ATTENTION)
+        self.says(host.run("kinfs", "upgrade", "--is-due"), USAGE if IS_BEFORE_0_6 else ATTENTION)
         with self.open_file(host, "letter"):
             self.install(host)
             before = self.processes()
@@ -193,7 +195,7 @@ class OneHost(Upgrading):
         self.says(self.shell("findmnt -no OPTIONS /srv/photos"), DONE, "noexec")
 
 
-@unittest.skipUnless(RELEASED, "only a real release has hosts that know no names")
+@unittest.skipUnless(IS_BEFORE_0_6, "only an early release has hosts that know no names")
 class TwoHosts(Upgrading):
     COUNT = 2
 

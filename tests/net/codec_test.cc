@@ -108,9 +108,9 @@ TEST(Codec, GoldenBytes) {
   EXPECT_EQ(to_hex(encode(ping).header),
             "08021108070605040302011918171615141312112"
             "0ac02280231cdab000000000000390500000000000000"
-            "4806500658066dee020000820100");
+            "4807500758076dee020000820100");
   const ClientFrame error{9, 0, {}, Answer{Error{Errc::kUnavailable, "no"}}};
-  EXPECT_EQ(to_hex(encode(error).header), "0802200960068a01080a06080b12026e6f");
+  EXPECT_EQ(to_hex(encode(error).header), "0802200960078a01080a06080b12026e6f");
   const auto hop = encode_hop({1, 2, 3});
   EXPECT_EQ(to_hex({hop.data(), hop.size()}), "6d03000000710100000000000000790200000000000000");
 }
