@@ -33,7 +33,7 @@ class SnapshotCollector : public Service {
   void close() override { go_on(/*may=*/false); }
 
  private:
-  /// Whatever the remaining snapshots of a pool need.
+  /// The rows and files that the remaining snapshots of a pool need.
   struct Marks;
   using Choice = std::function<bool(const Bytes& sort_key, const Row& row)>;
   void note_due(const Bytes& pool);
