@@ -4,7 +4,11 @@
 
 #include <fcntl.h>
 #include <fmt/format.h>
+#include <linux/btrfs.h>
+#include <linux/magic.h>
+#include <sys/ioctl.h>
 #include <sys/stat.h>
+#include <sys/vfs.h>
 #include <unistd.h>
 
 #include <algorithm>
@@ -131,6 +135,8 @@ std::optional<BlockFiles::Position> BlockFiles::end_of_last_sync(std::string dir
 
 Result<std::unique_ptr<BlockFiles>> BlockFiles::open(std::string directory, std::uint64_t segment_bytes) {
   std::unique_ptr<BlockFiles> files(new BlockFiles(std::move(directory), segment_bytes));
+  struct statfs disk {};
+  files->is_btrfs_ = ::statfs(files->directory_.c_str(), &disk) == 0 && disk.f_type == BTRFS_SUPER_MAGIC;
   if (auto ok = files->find_segments(); !ok) return pass(std::move(ok));
   return files;
 }
@@ -265,7 +271,7 @@ Result<BlockLocation> BlockFiles::append(ByteView bytes) {
     at.segment = current_;
     at.offset = sizes_[current_];
   }
-  if (const int error = write_fully((*file)->get(), bytes, at.offset); error != 0) {
+  if (const int error = write_block(**file, bytes, at.offset); error != 0) {
     // Frees the part that reached the disk. If that fails too, the next block overwrites it.
     if (::ftruncate((*file)->get(), static_cast<off_t>(at.offset)) != 0) errno = 0;
     return file_error("cannot write a block to", path_of(at.segment), error);
@@ -275,6 +281,20 @@ Result<BlockLocation> BlockFiles::append(ByteView bytes) {
   sizes_[at.segment] = at.offset + at.length;
   dirty_[at.segment] = *file;
   return at;
+}
+
+/// Btrfs frees an extent only as a whole, and makes one extent of all that is written out together. So each large block
+/// ends an extent there. Its last partial page is left out, since the next block would have to wait for that page.
+int BlockFiles::write_block(const Descriptor& file, ByteView bytes, std::uint64_t offset) const {
+  constexpr std::uint64_t kExtentBytes = 128 << 10;
+  const auto end = offset + bytes.size();
+  if (!is_btrfs_ || end / kExtentBytes == offset / kExtentBytes) return write_fully(file.get(), bytes, offset);
+  const auto cut = end - end % static_cast<std::uint64_t>(::getpagesize());
+  if (const int error = write_fully(file.get(), bytes.substr(0, cut - offset), offset); error != 0) return error;
+  const auto from = offset - std::min(offset, kExtentBytes);
+  // Only a hint: sync() finds write errors.
+  (void)::sync_file_range(file.get(), static_cast<off_t>(from), static_cast<off_t>(cut - from), SYNC_FILE_RANGE_WRITE);
+  return write_fully(file.get(), bytes.substr(cut - offset), cut);
 }
 
 /// Starts writing full stretches to the disk early, so that a sync finds little left to do.
@@ -406,6 +426,15 @@ void BlockFiles::free(std::vector<BlockLocation> places) {
     }
   }
   free_one(run);
+}
+
+/// syncfs(2) would also write out all that other programs have in the cache.
+void BlockFiles::commit_freed() const {
+  if (!is_btrfs_) return;
+  const Descriptor folder(::open(directory_.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC));
+  std::uint64_t transaction = 0;
+  if (folder && ::ioctl(folder.get(), BTRFS_IOC_START_SYNC, &transaction) == 0)
+    (void)::ioctl(folder.get(), BTRFS_IOC_WAIT_SYNC, &transaction);
 }
 
 void BlockFiles::free_one(const BlockLocation& at) {

@@ -90,6 +90,8 @@ class BlockFiles {
   /// Wipes blocks, and returns their space to the file system, as far as they fill whole blocks of the disk and holes
   /// are supported. No index entry may point to them any more, on disk neither. Nothing moves.
   void free(std::vector<BlockLocation> places);
+  /// Waits until the file system shows the freed space. Only Btrfs needs that, and can be asked for it.
+  void commit_freed() const;
   /// The bytes of a block. It is small, because millions of blocks may be in doubt.
   struct Extent {
     std::uint32_t segment = 0, offset = 0, length = 0;
@@ -119,12 +121,14 @@ class BlockFiles {
   Result<std::shared_ptr<Descriptor>> file_of(std::uint32_t segment) const;
   Result<std::shared_ptr<Descriptor>> start_segment(std::uint32_t segment);
   Result<std::shared_ptr<Descriptor>> file_to_append(std::size_t bytes);
+  int write_block(const Descriptor& file, ByteView bytes, std::uint64_t offset) const;
   static void begin_writing(const Descriptor& file, const BlockLocation& at);
 
   void keep_open(std::uint32_t segment, const std::shared_ptr<Descriptor>& file) const;
 
   const std::string directory_;
   const std::uint64_t segment_bytes_;
+  bool is_btrfs_ = false;
   std::mutex sync_mutex_;     // held during a sync, so that a second one waits for the files of the first
   mutable std::mutex mutex_;  // guards all below; taken after sync_mutex_; never held during I/O on blocks
   std::map<std::uint32_t, std::uint64_t> sizes_;

@@ -107,6 +107,11 @@ Result<std::string> keep_damaged_database(const std::string& path) {
   for (int number = 1;; ++number) {
     const auto kept = fmt::format("{}.{}", damaged, number);
     if (::renameat2(AT_FDCWD, damaged.c_str(), AT_FDCWD, kept.c_str(), RENAME_NOREPLACE) == 0) return kept;
+    // ZFS before 2.2 does not know the flag. The lock of the directory keeps other daemons out.
+    if (errno == EINVAL) {
+      if (path_exists(kept)) continue;
+      if (::rename(damaged.c_str(), kept.c_str()) == 0) return kept;
+    }
     if (errno != EEXIST) return fail(Errc::kIo, fmt::format("cannot rename {}: {}", damaged, std::strerror(errno)));
   }
 }

@@ -30,6 +30,8 @@ constexpr std::uint64_t left_free_by_write(std::uint64_t total_bytes, std::uint6
 constexpr std::uint64_t room_for_write(const StoreUsage& disk, std::uint64_t reserves, std::uint64_t buffered = 0) {
   return disk.free_bytes - std::min(disk.free_bytes, left_free_by_write(disk.total_bytes, reserves, buffered));
 }
+/// Returns the free space that a disk will show once its file system has caught up with the store; see late_space.h.
+constexpr std::uint64_t free_soon(const StoreUsage& disk) { return disk.free_bytes + (std::uint64_t{disk.late_kib} << 10); }
 /// Returns the size and the free space of the disk of `path`, and whether it is full; zeros if the kernel does not
 /// tell.
 StoreUsage usage_of_disk(const std::string& path);

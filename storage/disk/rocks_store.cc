@@ -19,6 +19,7 @@
 #include "storage/disk/damage.h"
 #include "storage/disk/data_directory.h"
 #include "storage/disk/disk_room.h"
+#include "storage/disk/freed_blocks.h"
 #include "storage/disk/log_mark.h"
 #include "storage/disk/manifest_mark.h"
 #include "storage/disk/rocks_block_reader.h"
@@ -134,7 +135,6 @@ class Rocks : public Store {
                             std::vector<BlockLocation>& freed) const;
   /// `out` erases or replaces the index entries `gone`. Returns the places that no block needs any more.
   std::vector<BlockLocation> release(rocksdb::WriteBatch& out, const RocksMarks::Entries& gone) const;
-  void to_free(const std::vector<BlockLocation>& locations);
   Result<void> append_block(const BlockKey& key, ByteView bytes, const std::optional<BlockLocation>& damaged,
                             std::uint64_t put_at);
   std::optional<BlockLocation> borrow_place(const Digest256& hash, ByteView bytes) const;
@@ -174,8 +174,7 @@ class Rocks : public Store {
   std::optional<RocksPurge> purge_;
   std::optional<RocksShrinker> shrinker_;
 
-  std::mutex freed_mutex_;
-  std::vector<BlockLocation> freed_;  // the next sync() frees these
+  mutable FreedBlocks freed_;  // the next sync() frees these
 };
 
 Rocks::~Rocks() {
@@ -314,7 +313,7 @@ Result<void> Rocks::move_block(const BlockKey& key, const std::optional<BlockKey
   std::tie(at->put_at, at->first_put_at, at->anchors) = std::tie(old->put_at, old->first_put_at, old->anchors);
   index_->put(out, key, *at);
   RocksMarks::add(out, past_, key, *at);
-  return write_aside(out).map([&] { to_free(freed); });
+  return write_aside(out).map([&] { freed_.add(freed); });
 }
 
 void Rocks::tend() {
@@ -444,6 +443,7 @@ StoreUsage Rocks::usage() const {
   usage.block_bytes = blocks_->bytes();
   usage.lacks_holes = lacks_holes_;
   usage.lacks_spares = index_->lacks_spares();
+  freed_.complete(usage);
   return usage;
 }
 
@@ -556,7 +556,7 @@ Result<void> Rocks::apply(const Batch& batch) {
   if (auto ok = write(out, frees, sums, ends_checkpoint(batch)); !ok) return ok;
   if (is_in_reserve) shrinker_->charge(out.GetDataSize());
   hints_->note_hints(batch, changes);
-  to_free(freed);
+  freed_.add(freed);
   return {};
 }
 
@@ -583,12 +583,6 @@ std::vector<BlockLocation> Rocks::release(rocksdb::WriteBatch& out, const RocksM
     if (!marks_->is_place_used(stem, gone)) unused.push_back(std::move(stem.at));
   }
   return unused;
-}
-
-void Rocks::to_free(const std::vector<BlockLocation>& locations) {
-  if (locations.empty()) return;
-  const std::lock_guard lock(freed_mutex_);
-  freed_.insert(freed_.end(), locations.begin(), locations.end());
 }
 
 Result<void> Rocks::renew_block(const BlockKey& key, BlockLocation at, std::uint64_t put_at) {
@@ -686,7 +680,7 @@ Result<void> Rocks::append_block(const BlockKey& key, ByteView bytes, const std:
   SumChanges sums;
   RocksItems::note_block(sums, block_key_bytes(key), damaged.has_value(), true);
   if (auto ok = write(out, false, sums); !ok) return ok;
-  to_free(freed);
+  freed_.add(freed);
   return {};
 }
 
@@ -700,23 +694,19 @@ Result<void> Rocks::sync() {
 
 Result<void> Rocks::sync_files() {
   if (auto ok = check_log(); !ok) return ok;
-  std::vector<BlockLocation> freed;
-  {
-    const std::lock_guard lock(freed_mutex_);
-    freed.swap(freed_);
-  }
+  auto freed = freed_.take();
   const auto sequence = written();
   // Blocks first: an entry in the log must not come to the disk before what it points to.
   if (auto ok = blocks_->sync(); !ok) return ok;
   if (auto ok = check_log(); !ok) {  // the sync may have taken long
-    to_free(freed);
+    freed_.add(freed);
     return ok;
   }
   if (const auto status = db_->SyncWAL(); !status.ok()) return write_fail(status, path());
   log_mark_.synced(sequence);
   // No entry points to these blocks any more, even after a power cut.
-  if (!freed.empty() && !blocks_->sync_mark()) to_free(std::exchange(freed, {}));
-  blocks_->free(std::move(freed));
+  if (!freed.empty() && !blocks_->sync_mark()) freed_.add(std::exchange(freed, {}));
+  freed_.free(std::move(freed), *blocks_, path());
   return {};
 }
 

@@ -197,6 +197,8 @@ struct StoreUsage {
   bool full = false;  // the store refuses blocks, or all writes, for want of space
   bool lacks_holes = false;   // its file system cannot free the space of erased blocks
   bool lacks_spares = false;  // it could not write the second copy of its index of blocks
+  bool frees_in_vain = false;  // erased blocks have gained no space of late; see disk/late_space.h
+  std::uint32_t late_kib = 0;  // erased, and not yet in `free_bytes`
   std::uint64_t room_for_rows = UINT64_MAX, room_for_blocks = UINT64_MAX;  // the bytes that the store still takes
   bool others_have_room = false;  // told to clients: other hosts in reach take what this one has no room for
 };

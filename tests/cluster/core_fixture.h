@@ -5,6 +5,7 @@
 
 #include <algorithm>
 #include <deque>
+#include <functional>
 #include <optional>
 #include <set>
 #include <string>
@@ -30,11 +31,14 @@ class Disk : public MemStore {
   mutable std::size_t blocks_listed = 0, refs_listed = 0, blocks_read = 0;
   std::uint64_t size_bytes = 0;  // only blocks fill it; 0: not bounded
 
+  std::function<void(StoreUsage&)> adjust_usage;
+
   StoreUsage usage() const override {
     auto out = MemStore::usage();
     out.full |= is_short;
     out.total_bytes = size_bytes;
     out.free_bytes = size_bytes - std::min(size_bytes, out.block_bytes);
+    if (adjust_usage) adjust_usage(out);
     return out;
   }
   Result<SharedBytes> get_block(const BlockKey& key) const override {

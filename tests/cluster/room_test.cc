@@ -1,6 +1,7 @@
 // Tests which files a roaming host evicts when its disk is nearly full. The simulator's disks have no size.
 #include "cluster/core/upkeep/past_duty.h"
 #include "core_fixture.h"
+#include "storage/disk/late_space.h"
 #include "storage/model/record_codec.h"
 
 namespace kinfs::cluster {
@@ -73,6 +74,55 @@ TEST_F(RoomTest, AnOpenFileStaysUntilItHasAVersion) {
   disk.size_bytes = 160 * kMiB;
   owners_say(/*have_blocks=*/true);
   EXPECT_TRUE(has(later));
+}
+
+/// A laptop with 40 files, on a file system that shows freed space only when the test commits it.
+class LateDiskTest : public RoomTest {
+ protected:
+  LateDiskTest() {
+    for (char id = 'A'; id < 'A' + 38; ++id) add_file(Bytes(1, id), 3);
+    config.room_bytes = UINT64_MAX;
+    start();
+    tick();
+    tick(config.reclaim_after_ms);
+    commit();
+    disk.adjust_usage = [this](StoreUsage& usage) {
+      usage.total_bytes = 1024 * kMiB;
+      usage.free_bytes = 192 * kMiB + 40 * BlockTree::kLeafBytes - other_bytes - shown_bytes;
+      if (usage.block_bytes < last.block_bytes) late.freed(last, usage, last.block_bytes - usage.block_bytes, now.mono_ms);
+      late.complete(usage, now.mono_ms);
+      last = usage;
+    };
+  }
+  void commit() { shown_bytes = disk.MemStore::usage().block_bytes; }
+  /// Returns the number of files that are left after so many seconds.
+  std::uint64_t files_after(int seconds) {
+    for (const auto end_ms = now.mono_ms + seconds * 1000L; now.mono_ms < end_ms;) owners_say(/*have_blocks=*/true);
+    return disk.usage().block_bytes / BlockTree::kLeafBytes;
+  }
+
+  LateSpace late;
+  StoreUsage last;
+  std::uint64_t shown_bytes = 0, other_bytes = 2 * kMiB;  // the mark is 192 MiB, so 8 files must go
+};
+
+TEST_F(LateDiskTest, OnlyTheLackIsEvicted) {
+  const auto files = files_after(30);
+  EXPECT_TRUE(files >= 28 && files <= 32) << files;
+  commit();
+  EXPECT_EQ(files_after(120), files);
+  other_bytes += 2 * kMiB;
+  EXPECT_LT(files_after(30), files - 4);
+}
+
+TEST_F(LateDiskTest, EvictionsThatGainNothingEndUntilTheSnapshotIsGone) {
+  const auto files = files_after(120);
+  EXPECT_GE(files, 28U);
+  other_bytes += 2 * kMiB;
+  EXPECT_EQ(files_after(200), files);
+  commit();
+  const auto later = files_after(30);
+  EXPECT_TRUE(later < files && later >= 20) << later;
 }
 
 using FullGateTest = CoreTest;

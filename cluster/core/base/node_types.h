@@ -169,6 +169,8 @@ struct RoomView {
   std::uint64_t pinned_bytes = 0;
   bool is_disk_tight = false;  // it keeps no block that it reads, unless that is pinned
   bool is_evicting = false;    // the spans of Node::evict() have not all had their turn
+  bool keeps_pinned = true;    // the disk has space for more pinned blocks, beside that for saves
+  bool is_making_space = false;  // it has just evicted blocks, and may evict more
 };
 
 /// Blocks that no file needs any more, and that stay because of members that are away (upkeep/contacts.h).

@@ -15,6 +15,8 @@ namespace {
 constexpr std::uint64_t kLeastLeftFree = 192 << 20;  // the store refuses blocks below 128 MiB
 constexpr std::uint64_t kMostLeftFree = 4ull << 30;  // of the disk; a tenth of a small one
 constexpr std::uint64_t kMostMargin = 1ull << 30;    // a tenth of a small room
+constexpr std::uint32_t kMostLateKib = 128 << 10;   // so much may be evicted in vain
+constexpr std::int64_t kMakesSpaceMs = 10'000;      // after an eviction
 constexpr std::int64_t kMeasureMs = 100;
 constexpr std::int64_t kSurveyAgainMs = 1000;
 constexpr std::int64_t kSurveyRestPerSpanMs = 5;
@@ -82,7 +84,7 @@ void Room::tick() {
     if (std::ranges::all_of(questions_, &OpenCalls::empty, &Question::pending)) evict();
   } else if (!unwanted_.empty()) {
     ask_owners(unwanted_, kMostEvictedAtOnce);
-  } else if (to_evict_bytes_ != 0) {
+  } else if (to_evict_bytes_ != 0 && !awaits_late_space_) {
     spans_.empty() ? survey() : ask_for_room();
   }
 }
@@ -98,7 +100,9 @@ RoomView Room::view() const {
           .spare_bytes = spare_bytes_,
           .pinned_bytes = pinned_bytes_,
           .is_disk_tight = was_disk_tight_,
-          .is_evicting = !unwanted_.empty() || (!questions_.empty() && is_unwanted_part(questions_.front().part))};
+          .is_evicting = !unwanted_.empty() || (!questions_.empty() && is_unwanted_part(questions_.front().part)),
+          .keeps_pinned = keeps_pinned_,
+          .is_making_space = evicted_ms_ && run_.now.mono_ms - *evicted_ms_ < kMakesSpaceMs};
 }
 
 void Room::pin(std::optional<std::set<Bytes>> files, std::uint64_t bytes) {
@@ -136,8 +140,8 @@ std::optional<Error> Room::admit(const BlockKey& key) {
   }
   if (!writes_wait_ && !syncs_) measure();
   writes_wait_ = Wait{writes_wait_ ? writes_wait_->since_ms : now_ms, now_ms};
-  if (!may_evict() || to_evict_bytes_ == 0 || is_exhausted_ || now_ms - writes_wait_->since_ms > kWriteWaitsMs)
-    return std::nullopt;
+  const bool gets_space = (may_evict() && to_evict_bytes_ != 0 && !is_exhausted_) || usage.late_kib >= 1024;
+  if (!gets_space || now_ms - writes_wait_->since_ms > kWriteWaitsMs) return std::nullopt;
   survey_ms_ = std::min(survey_ms_, now_ms + kSurveyAgainMs);
   return Error{Errc::kBusy, "the disk is nearly full, and this host is evicting files; try again in a moment"};
 }
@@ -150,7 +154,7 @@ StoreUsage Room::usage_for_programs(std::uint64_t past_bytes) const {
            !ring_.is_full(host);
   };
   usage.others_have_room = !ring_.roams() && std::ranges::any_of(ring_.placement.hosts(), has_room);
-  if (!may_evict() || usage.total_bytes == 0) return usage;
+  if (!may_evict() || usage.total_bytes == 0 || usage.frees_in_vain) return usage;
   constexpr std::uint16_t kSamples = 32;
   std::uint64_t reached = 0;
   for (std::uint16_t partition = 0; partition < kPartitions; partition += kPartitions / kSamples)
@@ -185,12 +189,15 @@ void Room::measure() {
   const auto used = usage.block_bytes;
   room_bytes_ = roams ? run_.config.room_bytes : 0;
   if (usage.total_bytes != 0) {
-    const auto all = used + usage.free_bytes;
+    const auto all = used + free_soon(usage);
     room_bytes_ = std::min(room_bytes_, all - std::min(all, left_free(usage)));
   }
   const auto margin = std::min(room_bytes_ / 10, kMostMargin);
-  const auto goal = room_bytes_ - margin / 2;
-  to_evict_bytes_ = roams && used > (to_evict_bytes_ != 0 ? goal : room_bytes_) ? used - goal : 0;
+  const auto limit = usage.frees_in_vain ? run_.config.room_bytes : room_bytes_;
+  const auto goal = limit - margin / 2;
+  to_evict_bytes_ = roams && used > (to_evict_bytes_ != 0 ? goal : limit) ? used - goal : 0;
+  awaits_late_space_ = usage.late_kib >= kMostLateKib && used <= run_.config.room_bytes;
+  keeps_pinned_ = keeps_pinned();
   const bool was_short = ring_.is_short_of_room(), was_full = ring_.is_full(run_.config.self);
   const bool is_full = usage.full || (was_full && !has_room_again(usage));
   ring_.set_full(this, is_full);
@@ -203,7 +210,15 @@ void Room::measure() {
 }
 
 bool Room::may_keep(const BlockKey& key) const {
-  return !ring_.roams() || !pinned_ || pinned_->contains(key.file_id) || !is_disk_tight();
+  if (!ring_.roams()) return true;
+  return !pinned_ || pinned_->contains(key.file_id) ? keeps_pinned() : !is_disk_tight();
+}
+
+/// Saves keep half of the space that this host leaves free for them, or an eighth of a small disk.
+bool Room::keeps_pinned() const {
+  const auto usage = disk_.store.usage();
+  const auto for_saves = (left_free(usage) - kBlockReserves * reserve_of(usage.total_bytes)) / 2;
+  return room_for_write(usage, kBlockReserves) >= std::min(for_saves, usage.total_bytes / 8);
 }
 
 void Room::was_read(const BlockKey& key) {
@@ -452,7 +467,7 @@ void Room::evict() {
   syncs_ = true;
   effects_.after_sync(run_.new_id(), [this, has_freed] {
     syncs_ = false;
-    if (has_freed) writes_wait_.reset();
+    if (has_freed) writes_wait_.reset(), evicted_ms_ = run_.now.mono_ms;
     measure();
     if (to_evict_bytes_ == 0) survey_ms_ = 0;  // only a survey that was not enough needs a rest
   });

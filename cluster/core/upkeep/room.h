@@ -9,6 +9,8 @@
 // and have the version that names it. A block that they all lack goes into the journal once more. No later file of the
 // order goes in place of such a block, unless the disk is nearly full. For the one exception, see offline_eviction.h.
 //
+// Evicted bytes count as free before the disk shows them, and evictions end if it never does (disk/late_space.h).
+//
 // A near host evicts no file, and gets the blocks that it owns until its disk is *full* (Ring::is_full). Then it is
 // short of room too, and gets none, but keeps its vote on rows. It compares when it has room again.
 //
@@ -56,7 +58,7 @@ class Room : Uses<Run, Ring, const OwnDisk, Backlog, Effects, Network> {
   /// Saves a block that other hosts have already, as if one of them had sent it.
   void seed(const Asker& asker, const PutBlockRequest& request);
   /// Whether a block that was read from another host may be saved. Reading can be faster than evicting, and must leave
-  /// space for what programs write.
+  /// space for what programs write. A pinned block may take more of that space, but never all.
   bool may_keep(const BlockKey& key) const;
   /// A client has read this block from here. Its file now goes last, also if the order was found before.
   void was_read(const BlockKey& key);
@@ -85,6 +87,7 @@ class Room : Uses<Run, Ring, const OwnDisk, Backlog, Effects, Network> {
   void count_missing();
   bool is_disk_tight() const;
   bool may_evict() const;
+  bool keeps_pinned() const;
   std::vector<NodeId> owners_in_reach(std::uint16_t partition) const;
   bool are_enough(std::uint16_t partition, const std::vector<NodeId>& have, std::size_t lacking = 0) const;
   bool stays(const Bytes& file_id, Part part) const;
@@ -108,7 +111,8 @@ class Room : Uses<Run, Ring, const OwnDisk, Backlog, Effects, Network> {
   std::uint64_t room_bytes_ = 0;
   std::uint64_t to_evict_bytes_ = 0;
   std::int64_t measure_ms_ = 0;
-  std::optional<std::int64_t> deferred_until_ms_;
+  std::optional<std::int64_t> deferred_until_ms_, evicted_ms_;
+  bool awaits_late_space_ = false, keeps_pinned_ = true;
   std::optional<EvictionOrder> survey_;
   std::int64_t survey_ms_ = 0;                   // none begins earlier
   std::deque<EvictedSpan> unwanted_, spans_;     // in the order in which they go

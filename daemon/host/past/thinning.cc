@@ -5,6 +5,7 @@
 #include "fs/format/keys.h"
 #include "fs/format/links.h"
 #include "fs/merge/siblings.h"
+#include "storage/disk/disk_room.h"
 
 namespace kinfs::daemon {
 namespace {
@@ -29,7 +30,8 @@ bool is_older(const PastAge& age, std::int64_t time_ns) { return static_cast<std
 }  // namespace
 
 void History::measure_room(std::int64_t now_ns) {
-  const auto disk = store_.usage();
+  auto disk = store_.usage();
+  disk.free_bytes = free_soon(disk);
   const auto& sums = table_.sums();
   full_room_ = has_set_limit() ? static_cast<std::uint64_t>(sums.limits.room_mib) << 20 : disk.total_bytes;
   const auto pending_bytes = pending_.bytes_at(now_ns);

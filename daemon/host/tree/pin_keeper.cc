@@ -13,6 +13,7 @@ namespace {
 constexpr std::size_t kLooksAtOnce = 256;   // at rows
 constexpr std::int64_t kLeastRestMs = 200;  // after a pass
 constexpr std::int64_t kRestAfterErrorMs = 1000;
+constexpr std::int64_t kRestWithoutSpaceMs = 600'000;
 constexpr std::int64_t kMostUnwalkedMs = 30'000;
 constexpr std::size_t kRowsPerRestMs = 10;
 
@@ -76,7 +77,10 @@ void PinKeeper::tick() {
   }
   // Nothing is evicted until a new directory has been walked, and fetching may take hours.
   has_new_paths_ |= has_new_directory_ && pass_ && pass_->is_walked && now_ms >= pass_->walked_ms + kMostUnwalkedMs;
-  if (has_rows && (has_new_paths_ || (!pass_ && is_due_ && now_ms >= next_ms_))) begin();
+  // Each pass fetches some blocks before it finds that they do not fit.
+  const bool is_stuck = progress_.obstacle && progress_.obstacle->code == Errc::kNoSpace;
+  const auto due_ms = next_ms_ + (is_stuck && !access_.node().room().keeps_pinned ? kRestWithoutSpaceMs : 0);
+  if (has_rows && (has_new_paths_ || (!pass_ && is_due_ && now_ms >= due_ms))) begin();
   if (!pass_ || !has_rows) return;
   if (!pass_->is_walked) {
     pass_->walked_ms = now_ms;
@@ -198,7 +202,9 @@ void PinKeeper::fetched(const BlockTree& tree, const Result<void>& outcome) {
   }
   auto& why = pass_->obstacle.emplace(outcome.error());
   if (why.code == Errc::kCorrupt) why.text = "a part of a pinned file is on no host; `kinfs scrub` names the file";
-  if (why.code == Errc::kNoSpace) why.text = "the disk has no room for all that is pinned; free some, or unpin a path";
+  if (why.code != Errc::kNoSpace) return;
+  why.text = "the disk has no room for all that is pinned; free some, or unpin a path";
+  if (access_.node().room().is_making_space) why = {Errc::kBusy, "other files are being evicted to make space"};
 }
 
 }  // namespace kinfs::daemon

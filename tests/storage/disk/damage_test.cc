@@ -60,9 +60,9 @@ extern "C" ssize_t write(int fd, const void* bytes, size_t size) {
   return ::syscall(SYS_write, fd, bytes, size);
 }
 
-/// And file systems that cannot exchange two names.
+/// And file systems that know no flags of a rename, as ZFS before 2.2.
 extern "C" int renameat2(int from, const char* old, int to, const char* made, unsigned flags) noexcept {
-  if (cannot_exchange && (flags & RENAME_EXCHANGE) != 0) {
+  if (cannot_exchange && flags != 0) {
     errno = EINVAL;
     return -1;
   }
@@ -234,7 +234,10 @@ TEST_F(DamagedDatabase, SectorsThatTheDiskDoesNotGiveAreDamageToo) {
   // A crash between the two steps that are taken where names cannot be exchanged.
   stdfs::rename(path + "/db", path + "/db.new");
   EXPECT_GE(whole(*open_rocks(path), done->partitions), kRows - 50);
-  EXPECT_EQ(keep_damaged_database(path).value_or(""), path + "/db.damaged.1");
+  stdfs::create_directory(path + "/db.damaged.1");
+  cannot_exchange = true;
+  EXPECT_EQ(keep_damaged_database(path).value_or(""), path + "/db.damaged.2");
+  cannot_exchange = false;
   EXPECT_FALSE(has_damaged_database(path));
 }
 
