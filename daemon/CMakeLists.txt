@@ -31,6 +31,7 @@ target_sources(kinfs_host PRIVATE host/tree/local_surveyor.cc host/past/removals
 target_sources(kinfs_host PRIVATE host/queue_reader.cc)
 target_sources(kinfs_host PRIVATE host/tree/exclude_keeper.cc host/tree/exclude_search.cc host/tree/exclude_writer.cc)
 target_sources(kinfs_host PRIVATE host/tree/git_bookkeeper.cc host/tree/git_commits.cc host/tree/git_folder.cc)
+target_sources(kinfs_host PRIVATE host/past/overwrites.cc host/past/space_requests.cc)
 target_include_directories(kinfs_host PUBLIC ${daemon_ROOT})
 target_link_libraries(kinfs_host PUBLIC kinfs_queue kinfs_past kinfs_settle kinfs_git kinfs_text kinfs_watch fmt::fmt
                       PRIVATE spdlog::spdlog ZLIB::ZLIB)

@@ -404,7 +404,7 @@ struct ListTreesReply {
   std::vector<BlockTree> trees;  // without the file's id; one may come twice
   Bytes after;                   // for the next question; empty: there are no more
   std::vector<Digest256> kept = {};  // those of ListTrees::blocks whose version may be still to come (contacts.h)
-  std::uint32_t past_trees = 0;      // so many of the first trees are those of the history (upkeep/shedding.h)
+  std::uint32_t past_trees = 0;      // so many of the first trees are kept only for the history or for absent laptops
 };
 /// Asks for a page of the receiver's references to trees of blocks, of all files (upkeep/inventory.h).
 struct ListNeeds {

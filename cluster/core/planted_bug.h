@@ -185,6 +185,8 @@ enum class PlantedBug : std::uint32_t {
   kForgetShrunk,          // a file that has lost its content passes a large one
   kPassInUnits,           // so do the files of repositories and databases
   kStopHorizon,           // a horizon stays where it was at the last save
+  kYieldOpenFiles,        // a write that waits takes the blocks of a removed file that a program has open
+  kForgetOverwrites,      // the last good versions of many overwritten files give way like any others
   // The simulator's mounts have these (tests/sim/mount_bugs.h).
   kDropSiblings,    // a put discards all versions that its mount knows
   kLoseMoved,       // a save under the old name of a moved file discards that file

@@ -173,7 +173,8 @@ void route(NodeParts& node, const Asker& asker, Request request) {
                  [&](PutRequest& r) { route_put(node, asker, std::move(r)); },
                  [&](PutBlockRequest& r) {
                    if (r.is_seed) return node.room.seed(asker, r);
-                   if (auto busy = node.room.admit(r.key)) return answer(std::move(*busy));
+                   if (auto busy = node.room.admit(r.key, node.reclaimer.may_make_space()))
+                     return answer(std::move(*busy));
                    node.blocks.put(asker, std::move(r));
                  },
                  [&](GetBlockRequest& r) { node.blocks.get(asker, r); },
@@ -191,7 +192,7 @@ void route(NodeParts& node, const Asker& asker, Request request) {
                    node.membership.change(asker, r);
                  },
                  [&](VolumesRequest& r) { node.volumes.ask(asker, r); },
-                 [&](UsageRequest&) { answer(node.room.usage_for_programs(node.shedding.duty().block_bytes)); },
+                 [&](UsageRequest&) { answer(node.room.usage_for_programs(node.reclaimer.ready_bytes())); },
                  [&](AdminRequest& r) {
                    answer(Error{Errc::kUnsupported, "'" + r.command + "' is not known here"});
                  },

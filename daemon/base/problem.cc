@@ -28,6 +28,7 @@ std::string_view name_of(Problem::Kind kind) {
     case kKeptDatabase: return "kept_database";
     case kNoSpares: return "no_spares";
     case kForgottenBytes: return "forgotten_bytes";
+    case kManyOverwrites: return "many_overwrites";
     case kLocalStore: return "local_store";
     case kDamagedData: return "damaged_data";
     case kLostData: return "lost_data";

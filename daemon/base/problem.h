@@ -34,6 +34,7 @@ struct Problem {
     kKeptDatabase,
     kNoSpares,
     kForgottenBytes,
+    kManyOverwrites,
     kLocalStore,
     kDamagedData,
     kLostData,

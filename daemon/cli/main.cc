@@ -234,6 +234,8 @@ void add_history(CLI::App& app, Words& w, Run& run) {
   };
   h->add_option("--room-mib", w.history.limits.room_mib, "use at most so many MiB of the disk; none: no limit")
       ->transform(CLI::Validator(size_or_none, ""));
+  h->add_flag("--allow-overwrites", w.history.allows_overwrites,
+              "for a day, let the earlier versions of overwritten files give their space to new ones, on all hosts");
   h->add_flag("--json", w.history.json,
               "one object: days, room_bytes, limit_bytes, bytes, versions, oldest, complete_since");
   h->callback([&] { run = [&] { return history(w.history, w.socket); }; });

@@ -258,6 +258,11 @@ bool Filesystem::is_replacing(const Handle& handle) {
          file.shown() && file.shown()->version.event == handle.opened && file.shown()->entry.size > 0;
 }
 
+bool Filesystem::checks_overwrite(const OpenFile& file) const {
+  return file.shown() && file.attached() && !file.being_changed() &&
+         room_.checks_overwrite_of(file.at(), file.shown()->entry);
+}
+
 Task<Result<std::size_t>> Filesystem::write(std::uint64_t handle, std::uint64_t offset, Bytes data, bool append,
                                             Caller caller) {
   const auto admitted = co_await gate_.enter();
@@ -274,6 +279,11 @@ Task<Result<std::size_t>> Filesystem::write(std::uint64_t handle, std::uint64_t 
   if (handles_.at(handle).has_lost()) co_return refuse(*file->draft().lost());  // it would write beside the hole
   // The pages of a shared map come without a caller. Their bytes are written already, so they wait for room in memory.
   if (caller.thread != 0) {
+    constexpr std::uint64_t kLeastOverwrite = 32 << 10;  // a database writes its first page, and is not overwritten
+    if (offset == 0 && !append && data.size() >= std::min(kLeastOverwrite, file->size()) && checks_overwrite(*file)) {
+      const auto allowed = co_await room_.admit_overwrite(file->at(), file->size());
+      if (!allowed) co_return refuse(allowed.error());
+    }
     auto room = co_await room_.admit(file, (append ? file->size() : offset) + data.size(), data.size());
     if (!room && is_replacing(handles_.at(handle))) file->drop_changes(room.error());
     if (!room) co_return refuse(room.error());
@@ -309,6 +319,10 @@ Task<Result<std::size_t>> Filesystem::write_in_memory(FilePtr file, std::uint64_
 Task<Result<Unit>> Filesystem::truncate(FilePtr file, std::uint64_t size, std::uint64_t handle, Caller caller) {
   if (auto room = publisher_.check_backlog(); !room) co_return pass(std::move(room));
   const Use use(file);
+  if (size < file->size() / 2 && checks_overwrite(*file)) {
+    auto allowed = co_await room_.admit_overwrite(file->at(), file->size());
+    if (!allowed) co_return allowed;
+  }
   const bool replaces = size == 0 && !file->is_locked_whole();
   // A save that waits for its retry may stand on a version that this program has not seen, and must go first.
   const bool has_waiting_save = replaces && file->unpublished() && !file->writers().is_writing();
@@ -601,7 +615,11 @@ Task<Result<Unit>> Filesystem::rename(std::uint64_t from, std::string name, std:
     if (*is_done) co_return Unit{};
   }
   Result<Unit> done = Unit{};
-  if (!flags.exchange) done = co_await unread_.keep(target, caller, source);
+  const auto row = flags.exchange || flags.no_replace ? nullptr : shared_.rows.known(target);
+  if (const auto* old = row ? row->view.plain() : nullptr;
+      old != nullptr && room_.checks_overwrite_of(target, old->entry))
+    done = co_await room_.admit_overwrite(target, old->entry.size);
+  if (done && !flags.exchange) done = co_await unread_.keep(target, caller, source);
   if (done) done = co_await links_.rename(source, target, flags, caller);
   if (done && flags.exchange) {  // it ends one file and begins the next at once
     (void)co_await unread_.keep(source, caller);

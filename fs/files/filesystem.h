@@ -13,7 +13,7 @@
 //   follower                          changes that others make
 //   own_files                         files that each host has for itself
 //   unread_versions                   versions that a save by removal would destroy
-//   room_check                        refuses writes that a full disk could not keep
+//   room_check                        lets writes wait for disk space, or refuses them
 //   change_gate                       holds changes back while an instant is taken
 //   forwarding_client                 the base of clients that change some calls of another one
 //   reviver                           the puts of a restore
@@ -76,6 +76,8 @@ class Filesystem {
   void own_top(std::uint32_t uid, std::uint32_t gid) { attributes_.own_top(uid, gid); }
   /// Every change is on disk at W when its call returns: with `names` those of names, with `data` those of files too.
   void sync_all(bool names, bool data);
+  /// See RoomCheck::ask_by().
+  void ask_for_space_by(RoomCheck::AskForSpace ask) { room_.ask_by(std::move(ask)); }
   /// Continues a mount whose process has died. The kernel still knows `directories`, by node, and the handles of that
   /// process. No handle of this one has a number up to `last_handle`.
   void resume(const std::map<std::uint64_t, Place>& directories, std::uint64_t last_handle);
@@ -226,6 +228,8 @@ class Filesystem {
   Result<FilePtr> file_of_handle(std::uint64_t handle);
   void changed(std::uint64_t handle);
   static bool is_replacing(const Handle& handle);
+  /// Whether a change that replaces the content of `file` must pass RoomCheck::admit_overwrite().
+  bool checks_overwrite(const OpenFile& file) const;
   /// Returns the error of changes that were given up, if the program of `handle` made some and was not told yet.
   std::optional<Error> take_loss(std::uint64_t handle);
   struct Extended;

@@ -38,6 +38,7 @@
 #include "cluster/net/socket_client.h"
 #include "fs/control/service.h"
 #include "fs/files/filesystem.h"
+#include "fs/format/space_call.h"
 #include "fs/format/tops.h"
 #include "fs/local/routing_client.h"
 #include "fs/mount/connection.h"
@@ -381,7 +382,8 @@ std::optional<Refusal> begin(const Options& options, Mount& mount, const Shift& 
   // Programs wait, also for the history. Commands such as `kinfs status` report the stall instead.
   how.waits_for_disk = [](const cluster::Request& request) {
     const auto* admin = std::get_if<cluster::AdminRequest>(&request);
-    return admin == nullptr || admin->command == kPastCommand || admin->command == kInstantCommand;
+    return admin == nullptr || admin->command == kPastCommand || admin->command == kInstantCommand ||
+           admin->command == SpaceCall::kName;
   };
   auto client = cluster::SocketClient::connect(how, mount.strand);
   if (!client) {
@@ -407,6 +409,7 @@ std::optional<Refusal> begin(const Options& options, Mount& mount, const Shift& 
   mount.filesystem = std::make_unique<Filesystem>(*mount.routes, mount.env, kVolumeHome);
   const auto uid = mount.ids->now().users().stored(::geteuid()), gid = mount.ids->now().groups().stored(::getegid());
   mount.filesystem->own_top(uid, gid);
+  mount.filesystem->ask_for_space_by(std::bind_front(ask_own_daemon, &mount, SpaceCall::kName));
   const auto ask_past = [daemon = mount.client.get()](Bytes question) {
     return daemon->admin(kPastCommand, {std::move(question)});
   };

@@ -5,6 +5,7 @@
 #include <fcntl.h>
 #include <fmt/format.h>
 #include <linux/btrfs.h>
+#include <linux/fs.h>
 #include <linux/magic.h>
 #include <sys/ioctl.h>
 #include <sys/stat.h>
@@ -57,6 +58,16 @@ ssize_t read_fully(int fd, Bytes& out, std::uint64_t offset) {
 bool punch_hole(int fd, std::uint64_t from, std::uint64_t to) {
   return ::fallocate(fd, FALLOC_FL_PUNCH_HOLE | FALLOC_FL_KEEP_SIZE, static_cast<off_t>(from),
                      static_cast<off_t>(to - from)) == 0;
+}
+
+/// XFS doubles the space of a file that grows, and would take up to 128 MiB that programs were promised. A size for the
+/// extents of a new file ends that. Other file systems refuse it, and need none.
+void limit_preallocation(int fd) {
+  fsxattr attributes{};
+  if (::ioctl(fd, FS_IOC_FSGETXATTR, &attributes) != 0) return;
+  attributes.fsx_xflags |= FS_XFLAG_EXTSIZE;
+  attributes.fsx_extsize = 4 << 20;
+  (void)::ioctl(fd, FS_IOC_FSSETXATTR, &attributes);
 }
 
 /// Makes a range read as zeros, also without holes, and writes nothing where it does already. Returns 0, or errno.
@@ -236,6 +247,7 @@ Result<std::shared_ptr<Descriptor>> BlockFiles::start_segment(std::uint32_t segm
   const int fd = ::open(path.c_str(), O_RDWR | O_CREAT | O_CLOEXEC, 0600);
   if (fd < 0) return file_error("cannot create", path, errno);
   auto file = std::make_shared<Descriptor>(fd);
+  limit_preallocation(fd);
   if (const int error = write_fully(fd, kHeader, 0); error != 0) return file_error("cannot write", path, error);
   // Sync the file before its name: else a power cut may leave a header of zeros, which would be refused.
   if (::fdatasync(fd) != 0) return file_error("cannot sync", path, errno);

@@ -30,8 +30,24 @@ constexpr std::uint64_t left_free_by_write(std::uint64_t total_bytes, std::uint6
 constexpr std::uint64_t room_for_write(const StoreUsage& disk, std::uint64_t reserves, std::uint64_t buffered = 0) {
   return disk.free_bytes - std::min(disk.free_bytes, left_free_by_write(disk.total_bytes, reserves, buffered));
 }
+/// Returns the free space at which a full host takes blocks again. It fills its disk to the brim, so without a margin
+/// each temporary file would start a comparison.
+constexpr std::uint64_t free_when_not_full(std::uint64_t total_bytes) {
+  return kBlockReserves * reserve_of(total_bytes) + std::min<std::uint64_t>(total_bytes / 64, 256 << 20);
+}
+/// Returns the space that programs are not promised, beside the reserves: with less left, a write asks for more.
+constexpr std::uint64_t slack_of(std::uint64_t total_bytes) { return reserve_of(total_bytes) / 4; }
+/// Returns the bytes of files that fit on a disk, once `ready_bytes` of its blocks have given way.
+constexpr std::uint64_t free_for_programs(StoreUsage disk, std::uint64_t ready_bytes) {
+  constexpr std::uint64_t kBytesPerIndexByte = 64;
+  disk.free_bytes += disk.frees_in_vain ? 0 : ready_bytes;
+  const auto bytes = room_for_write(disk, kBlockReserves, slack_of(disk.total_bytes));
+  return bytes - bytes / kBytesPerIndexByte;
+}
 /// Returns the free space that a disk will show once its file system has caught up with the store; see late_space.h.
-constexpr std::uint64_t free_soon(const StoreUsage& disk) { return disk.free_bytes + (std::uint64_t{disk.late_kib} << 10); }
+constexpr std::uint64_t free_soon(const StoreUsage& disk) {
+  return disk.free_bytes + (std::uint64_t{disk.late_kib} << 10);
+}
 /// Returns the size and the free space of the disk of `path`, and whether it is full; zeros if the kernel does not
 /// tell.
 StoreUsage usage_of_disk(const std::string& path);

@@ -89,7 +89,8 @@ class LateDiskTest : public RoomTest {
     disk.adjust_usage = [this](StoreUsage& usage) {
       usage.total_bytes = 1024 * kMiB;
       usage.free_bytes = 192 * kMiB + 40 * BlockTree::kLeafBytes - other_bytes - shown_bytes;
-      if (usage.block_bytes < last.block_bytes) late.freed(last, usage, last.block_bytes - usage.block_bytes, now.mono_ms);
+      if (usage.block_bytes < last.block_bytes)
+        late.freed(last, usage, last.block_bytes - usage.block_bytes, now.mono_ms);
       late.complete(usage, now.mono_ms);
       last = usage;
     };
@@ -121,8 +122,8 @@ TEST_F(LateDiskTest, EvictionsThatGainNothingEndUntilTheSnapshotIsGone) {
   other_bytes += 2 * kMiB;
   EXPECT_EQ(files_after(200), files);
   commit();
-  const auto later = files_after(30);
-  EXPECT_TRUE(later < files && later >= 20) << later;
+  const auto left = files_after(30);
+  EXPECT_TRUE(left < files && left >= 20) << left;
 }
 
 using FullGateTest = CoreTest;

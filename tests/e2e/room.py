@@ -9,16 +9,16 @@ from joining import ATTENTION, DONE, UNREACHABLE, Joining
 from lab import read, wait_until, write
 
 MIB = 1 << 20
-SOON = "reclaim_after_s = 10"
 
 
 class Shortly(Joining):
-    def keep_for_seconds(self):
+    def keep_for_seconds(self, seconds=10):
         """Shortens the time for which unused blocks are kept."""
+        soon = f"reclaim_after_s = {seconds}"
         for host in self.hosts.all:
             config = host.path("/etc/kinfs/kinfs.toml")
-            text = read(config).decode().replace("[cluster]\n", f"[cluster]\n{SOON}\n")
-            self.assertIn(SOON, text)
+            text = read(config).decode().replace("[cluster]\n", f"[cluster]\n{soon}\n")
+            self.assertIn(soon, text)
             write(config, text)
         for host in self.hosts.all:
             host.kill("kinfsd", "mount.kinfs")

@@ -121,6 +121,8 @@ const std::map<std::string, PlantedBug> kBugs{
     {"forget-uses", PlantedBug::kForgetUses},
     {"evict-unconfirmed", PlantedBug::kEvictUnconfirmed},
     {"keep-when-short", PlantedBug::kKeepWhenShort},
+    {"yield-open-files", PlantedBug::kYieldOpenFiles},
+    {"forget-overwrites", PlantedBug::kForgetOverwrites},
     {"clone-by-order", PlantedBug::kCloneByOrder},
     {"ignore-clones", PlantedBug::kIgnoreClones},
     {"hear-banned", PlantedBug::kHearBanned},

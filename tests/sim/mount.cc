@@ -6,7 +6,9 @@
 #include <optional>
 #include <variant>
 
+#include "fs/format/space_call.h"
 #include "sim/local_host.h"
+#include "sim/reach.h"
 #include "storage/model/local_volume.h"
 
 namespace kinfs::sim {
@@ -21,6 +23,20 @@ bool is_unsure_read(const cluster::Answer& answer) {
   const auto* get = std::get_if<GetResult>(&answer);
   const auto* scan = std::get_if<ScanResult>(&answer);
   return (get != nullptr && get->degraded) || (scan != nullptr && scan->degraded);
+}
+
+/// Most disks have no size, and their runs need no such calls.
+Task<Result<Bytes>> ask_for_space(World* world, std::size_t host, const MountClient* client,
+                                  std::vector<Bytes> arguments) {
+  const auto is_small = [&] {
+    for (std::size_t one = 0; one < world->hosts(); ++one) {
+      if (const auto bytes = world->usage(one).total_bytes; bytes != 0 && bytes < 1ULL << 40) return true;
+    }
+    return false;
+  };
+  if (client->is_dead() || !world->up(host) || !is_small()) co_return fail(Errc::kUnavailable, "no daemon is asked");
+  auto asking = ask_daemon(*world, host, fs::SpaceCall::kName, std::move(arguments));
+  co_return co_await asking;
 }
 
 }  // namespace
@@ -149,6 +165,7 @@ SimMount::SimMount(World& world, std::size_t host, MountClient::Shows shows, std
               std::move(shows)),
       env_(world, host),
       files_(routes_, env_, kVolumeHome) {
+  files_.ask_for_space_by(std::bind_front(ask_for_space, &world, host, &client_));
   tick();
 }
 

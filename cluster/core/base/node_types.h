@@ -171,12 +171,18 @@ struct RoomView {
   bool is_evicting = false;    // the spans of Node::evict() have not all had their turn
   bool keeps_pinned = true;    // the disk has space for more pinned blocks, beside that for saves
   bool is_making_space = false;  // it has just evicted blocks, and may evict more
+  bool has_waiting_put = false;  // of a block, for which the disk has no space yet
 };
 
-/// Blocks that no file needs any more, and that stay because of members that are away (upkeep/contacts.h).
+/// Blocks that no file needs any more: those that stay because of members that are away (upkeep/contacts.h), and those
+/// that can give way to a write (disk/space_account.h).
 struct SpaceView {
   std::map<NodeId, std::uint64_t> kept_bytes;  // as counted last; a block may count for several members
   std::vector<NodeId> waits_for;               // no block at all is erased until these are back
+  std::uint64_t spare_bytes = 0, past_bytes = 0, coming_bytes = 0;  // see Yield
+  std::uint64_t passes = 0;  // that have ended; each one that begins while a write waits brings these up to date
+  bool can_erase = false;    // else they are 0, and no pass ends
+  std::shared_ptr<const std::set<Bytes>> past_files;  // the ids of those with `past_bytes`; null unless a write waits
 };
 
 /// Counts since the start of the node.

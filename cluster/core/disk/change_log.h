@@ -9,6 +9,7 @@
 
 #include "cluster/core/base/only.h"
 #include "cluster/core/disk/changed_files.h"
+#include "cluster/core/disk/space_account.h"
 #include "cluster/core/message.h"
 
 namespace kinfs::cluster {
@@ -48,6 +49,7 @@ class ChangeLog {
   RowClocks take_saved_clocks(std::uint16_t partition) { return std::exchange(saved_clocks_[partition], {}); }
   ChangedFiles& changed_files(Only<Reclaimer>) { return changed_files_; }
   void note_changed_file(const Bytes& file_id) { changed_files_.add(file_id); }
+  SpaceAccount& account(Only<Effects, Reclaimer>) { return account_; }
   /// The files whose references the next sweep looks at, by tree_ref_prefix().
   ChangedFiles& unswept_files(Only<Effects, TreeRefs>) { return unswept_files_; }
 
@@ -72,6 +74,7 @@ class ChangeLog {
   std::vector<std::uint64_t> row_changes_ = std::vector<std::uint64_t>(kShards);
   std::vector<std::uint64_t> block_changes_ = std::vector<std::uint64_t>(kPartitions);
   std::uint64_t tree_saves_ = 0;
+  SpaceAccount account_;
 };
 
 }  // namespace kinfs::cluster

@@ -55,9 +55,15 @@ void Effects::save(std::uint64_t origin, Batch batch, std::optional<ClientId> wr
     disk_.note_saved(this, key, nullptr, writer);
   }
   auto& log = disk_.changes;
-  for (const auto& ref : batch.put_refs) log.unswept_files(this).add(tree_ref_prefix(ref.row.volume, ref.tree.file_id));
+  for (const auto& ref : batch.put_refs) {
+    log.unswept_files(this).add(tree_ref_prefix(ref.row.volume, ref.tree.file_id));
+    if (log.account(this).doubt(ref.tree.file_id)) log.note_changed_file(ref.tree.file_id);
+  }
   for (const auto& ref : batch.drop_refs) log.note_changed_file(ref.tree.file_id);
-  for (const auto& key : batch.erase_blocks) log.note_block(this, key);
+  for (const auto& key : batch.erase_blocks) {
+    log.note_block(this, key);
+    log.account(this).doubt(key.file_id);
+  }
   note_save();
   add_effect(origin, Save{std::move(batch)});
 }

@@ -17,7 +17,10 @@ struct PastDuty {
   /// If set, the host has room only for the versions of its own history from this stamp on, and for those in `kept`.
   std::optional<std::uint64_t> kept_from;
   std::set<std::uint64_t> kept;
-  std::uint64_t block_bytes = 0;  // of the history on this disk, which give way to new files
+  bool is_large = false;              // beside the free space, so all of the history should be in the account
+  std::uint64_t protected_bytes = 0;  // of the history; they give way to no write
+  /// Set while a write waits for space. The node keeps its account up to date, and erases so many spare bytes.
+  std::optional<std::uint64_t> lacking_bytes;
   /// Set while this host roams offline: it is to evict so many more bytes of live files (upkeep/offline_eviction.h).
   std::optional<std::uint64_t> offline_bytes;
 };

@@ -6,6 +6,7 @@
 #include "cluster/core/upkeep/clones.h"
 #include "cluster/core/upkeep/partition_sums.h"
 #include "cluster/core/upkeep/tree_shape.h"
+#include "storage/model/block_marks.h"
 #include "storage/model/record_codec.h"
 
 namespace kinfs::cluster {
@@ -18,6 +19,7 @@ constexpr std::size_t kRefsPerAnswer = 512;
 constexpr std::size_t kMostBlocksOfWork = 128 << 10;  // 10 MiB
 constexpr std::size_t kMostUpperNodeBytes = 16 << 20;
 constexpr std::int64_t kHurriedPauseMs = 250;
+constexpr std::int64_t kPauseForWriteMs = 100;  // the history measures the disk meanwhile
 constexpr std::int64_t kPassesPerTime = 2;
 constexpr std::int64_t kMostPauseTimes = 4;  // between two looks at unsettled files
 constexpr std::int64_t kRestPerPass = 3;     // times as long as the pass
@@ -72,7 +74,21 @@ SpaceView Reclaimer::view() const {
     }
   }
   if (!bears_absence() && run_.config.reclaim_after_ms != 0) out.waits_for = away();
+  out.passes = passes_;
+  out.can_erase = run_.config.reclaim_after_ms != 0 && may_go_on();
+  if (!out.can_erase) return out;
+  const auto sum = account_.sum(run_.now.mono_ms);
+  out.spare_bytes = sum.spare_bytes;
+  out.past_bytes = sum.past_bytes;
+  out.coming_bytes = sum.coming_bytes;
+  out.past_files = past_files_;
   return out;
+}
+
+std::uint64_t Reclaimer::ready_bytes() const {
+  const auto& sum = account_.ready();
+  const auto bytes = sum.spare_bytes + sum.past_bytes - std::min(sum.past_bytes, shedding_.duty().protected_bytes);
+  return bytes != 0 && may_go_on() ? bytes : 0;
 }
 
 /// 0 is not known, and what a start that was not clean has forgotten of the age counts as no time.
@@ -109,6 +125,7 @@ void Reclaimer::tick() {
     unsettled_ms_ = unsettled_pause_ms_ = 0;
   }
   if (next_ms_ == 0) next_ms_ = run_.now.mono_ms + after_ms / kFirstPassIn;
+  if (!std::exchange(was_write_waiting_, is_write_waiting()) && is_write_waiting()) next_ms_ = run_.now.mono_ms;
   if (work_ && !may_go_on()) give_up();
   go_on();
   if (files_ && may_go_on()) run_.tick_soon();
@@ -135,9 +152,9 @@ void Reclaimer::go_on() {
       follow_path();
     } else if (!work_->asked) {
       ask_all();
-    } else if (!work_->beyond_room.empty()) {
-      work_->to_shed = unmet_blocks();
-      for (const auto& tree : std::exchange(work_->beyond_room, {})) add(tree);
+    } else if (!work_->last_trees.empty()) {
+      if (work_->sheds) work_->to_shed = unmet_blocks();
+      for (const auto& [tree, claim] : std::exchange(work_->last_trees, {})) add(tree, claim);
     } else {
       shed();
       finish();
@@ -191,16 +208,37 @@ void Reclaimer::go_on_after(const Bytes& last) {
   after_ = block_key_prefix(static_cast<std::uint16_t>(partition_), key->volume, next != nullptr ? *next : beyond_all);
 }
 
+bool Reclaimer::is_pass_due() {
+  // The account is not stored. Most hosts have so much free space that a history which is left out does not matter.
+  if (!has_counted_all_ && shedding_.duty().is_large) changed_files_.add_all();
+  if (!is_write_waiting()) {
+    awaited_sweeps_.reset();
+    past_files_.reset();
+    return !changed_files_.empty() || (!unsettled_.empty() && run_.now.mono_ms >= unsettled_ms_);
+  }
+  if (!awaited_sweeps_) {
+    awaited_sweeps_ = refs_.sweeps() + 1;
+    refs_.sweep_for_count();
+  }
+  return refs_.sweeps() >= *awaited_sweeps_;
+}
+
 /// False: there is nothing to look at now.
 bool Reclaimer::begin_pass() {
   if (!effects_.is_carried_out()) return false;  // the store must show each change that the pass takes over
-  if (changed_files_.empty() && (unsettled_.empty() || run_.now.mono_ms < unsettled_ms_)) return false;
+  if (!is_pass_due()) return false;
+  awaited_sweeps_.reset();
+  yielding_ = account_.files_with(&Yield::spare_bytes, shedding_.duty().lacking_bytes.value_or(0));
+  for (const auto& file_id : yielding_) changed_files_.add(file_id);
+  account_.begin_pass();
   const std::int64_t after_ms = run_.config.reclaim_after_ms;
   const auto doubled_ms = std::clamp(2 * unsettled_pause_ms_, after_ms / kPassesPerTime, kMostPauseTimes * after_ms);
   unsettled_pause_ms_ = changed_files_.empty() ? doubled_ms : 0;
   unsettled_ms_ = run_.now.mono_ms + unsettled_pause_ms_;
   for (const auto& file_id : std::exchange(unsettled_, {})) changed_files_.add(file_id);
   files_ = changed_files_.take();
+  has_counted_all_ |= files_->is_all();
+  if (files_->empty()) partition_ = kPartitions;
   began_ms_ = run_.now.mono_ms;
   return true;
 }
@@ -208,13 +246,18 @@ bool Reclaimer::begin_pass() {
 void Reclaimer::end_pass() {
   std::erase_if(kept_, [this](const auto& entry) { return files_->contains(entry.first); });
   kept_.merge(std::exchange(kept_in_pass_, {}));
+  const std::int64_t after_ms = run_.config.reclaim_after_ms;
+  account_.end_pass(*files_, run_.now.mono_ms + after_ms + after_ms / 2);  // other hosts notice an end later
+  ++passes_;
   files_.reset();
   upper_nodes_ = {};
   partition_ = 0;
-  const std::int64_t after_ms = run_.config.reclaim_after_ms;
   const auto rest_ms = std::min((run_.now.mono_ms - began_ms_) * kRestPerPass, after_ms);
   next_ms_ = run_.now.mono_ms + std::max({std::int64_t{1}, after_ms / kPassesPerTime, rest_ms});
   if (run_.now.mono_ms < hurries_until_ms_) next_ms_ = unsettled_ms_ = run_.now.mono_ms + kHurriedPauseMs;
+  if (!is_write_waiting()) return;
+  next_ms_ = run_.now.mono_ms + std::clamp(run_.now.mono_ms - began_ms_, kPauseForWriteMs, kHurriedPauseMs * 4);
+  past_files_ = std::make_shared<const std::set<Bytes>>(account_.files_with(&Yield::past_bytes));
 }
 
 bool Reclaimer::fits_last_work(const BlockKey& key) const {
@@ -227,10 +270,10 @@ void Reclaimer::take(const std::vector<Item>& items) {
     if (!key || item.put_at == 0 || !files_->contains(key->file_id)) continue;
     if (!is_old(item.put_at)) {
       changed_files_.add(key->file_id);
-      continue;
+      if (!is_write_waiting()) continue;
     }
     if (!fits_last_work(*key)) queue_.push_back({.of = {key->volume, std::move(key->file_id), key->span, {}}});
-    queue_.back().unmet.emplace(key->hash, item.bytes);
+    queue_.back().unmet.emplace(key->hash, Block{item.bytes, item.put_at});
   }
 }
 
@@ -240,33 +283,77 @@ void Reclaimer::begin(Work work) {
   work_ = std::move(work);
   work_->began_ms = run_.now.mono_ms;
   work_->sheds = shedding_.sheds(partition_of(work_->of.volume, block_partition_key(work_->of.key({}))));
-  // This host's own references are enough for most files that exist. Those for members that are away come last: only
-  // the blocks that nothing else needs count as kept for them.
-  std::map<BlockTree, std::set<NodeId>> kept;
+  work_->yields = yielding_.contains(work_->of.file_id);
+  // This host's own references are enough for most files that exist.
+  std::vector<TreeRef> unused;
+  bool has_version = false;
   for (Bytes after;;) {
     const auto page =
         disk_.store.tree_refs(tree_ref_prefix(work_->of.volume, work_->of.file_id), after, kRefsPerAnswer);
     if (!page) return give_up();
     for (const auto& ref : page->refs) {
-      if (ref.unused_since == 0) {
-        const bool may_go = shedding_.is_beyond_room(ref);
-        if (may_go && !work_->sheds) unsettled_.insert(work_->of.file_id);  // another owner may get more room
-        may_go && work_->sheds ? work_->beyond_room.push_back(ref.tree) : add(ref.tree);
-        continue;
-      }
-      auto& members = kept[ref.tree];
-      for (const auto node : contacts_.keepers_of(ref)) {
-        if (!ring_.peers.healthy(node)) members.insert(node);
+      has_version |= ref.holder.empty() || is_of_past(ref);
+      const bool may_go = ref.unused_since == 0 && shedding_.is_beyond_room(ref);
+      if (may_go && !work_->sheds) unsettled_.insert(work_->of.file_id);  // another owner may get more room
+      if (ref.unused_since != 0) {
+        unused.push_back(ref);
+      } else if (may_go && work_->sheds) {
+        work_->last_trees.emplace_back(ref.tree, Claim::kPast);
+      } else {
+        add(ref.tree, claim_of(ref, /*is_for_own_disk=*/true));
       }
     }
     if (page->complete) break;
     after = tree_ref_key(page->refs.back());
   }
-  for (const bool is_for_members : {true, false}) {
-    for (const auto& [tree, members] : kept) {
-      if (members.empty() != is_for_members) add(tree, {members.begin(), members.end()});
+  add_unused(std::move(unused), has_version);
+  std::ranges::stable_sort(work_->paths, {}, &Path::claim);
+  if (work_->paths.empty() || work_->paths.back().claim == Claim::kLive)
+    std::erase_if(work_->unmet, [this](const auto& one) { return !is_old(one.second.put_at); });
+}
+
+/// No host relies on the blocks of a roaming one, so on its own disk these give way whoever is away.
+Reclaimer::Claim Reclaimer::claim_of(const TreeRef& ref, bool is_for_own_disk) const {
+  if (ref.unused_since == 0) return is_of_past(ref) ? Claim::kPast : Claim::kLive;
+  if (run_.bug(PlantedBug::kYieldOpenFiles)) return Claim::kSpare;
+  const auto can_do_without = [&](NodeId node) {
+    // A member names for itself only what it works on.
+    if (node == ref.named_by) return false;
+    return ring_.peers.healthy(node) || ring_.placement.head().roams(node) || (is_for_own_disk && ring_.roams());
+  };
+  const bool is_named_by_present =
+      ref.named_by == ref.kept_for && ref.kept_for != NodeId{} && ring_.peers.healthy(ref.kept_for);
+  if (is_named_by_present) return Claim::kEnding;
+  if (!std::ranges::all_of(contacts_.keepers_of(ref), can_do_without)) return Claim::kHeld;
+  return refs_.has_ended(ref) ? Claim::kSpare : Claim::kEnding;
+}
+
+/// Members that are away come last: only the blocks that nothing else needs count as kept for them.
+void Reclaimer::add_unused(std::vector<TreeRef> refs, bool has_version) {
+  std::map<BlockTree, std::set<NodeId>> kept;
+  Batch batch;
+  for (auto& ref : refs) {
+    const auto claim = claim_of(ref, /*is_for_own_disk=*/true);
+    if (claim == Claim::kSpare && work_->yields) {
+      batch.drop_refs.push_back(std::move(ref));
+      continue;
+    }
+    // An open file that has never had a name does not end by itself.
+    const bool is_nameless = !has_version && ref.holder != kMemberHolder;
+    if (claim != Claim::kSpare) add(ref.tree, is_nameless ? Claim::kHeld : claim, {}, /*only_marks=*/true);
+    if (claim == Claim::kSpare) kept.try_emplace(ref.tree);
+    for (const auto node : contacts_.keepers_of(ref)) {
+      if (ring_.peers.healthy(node)) continue;
+      kept[ref.tree].insert(node);
+      if (claim == Claim::kEnding) unsettled_.insert(work_->of.file_id);  // no save tells when it becomes spare
     }
   }
+  for (const bool is_for_members : {true, false}) {
+    for (const auto& [tree, members] : kept) {
+      if (members.empty() != is_for_members) add(tree, Claim::kSpare, {members.begin(), members.end()});
+    }
+  }
+  if (!batch.empty()) effects_.save(run_.new_id(), std::move(batch));
 }
 
 void Reclaimer::give_up() {
@@ -274,15 +361,56 @@ void Reclaimer::give_up() {
   work_.reset();
 }
 
-void Reclaimer::add(const BlockTree& tree, std::vector<NodeId> kept_for) {
-  if (tree.root != kHole) work_->paths.push_back({tree.level, 0, tree.root, std::move(kept_for)});
+void Reclaimer::add(const BlockTree& tree, Claim claim, std::vector<NodeId> kept_for, bool only_marks) {
+  if (tree.root != kHole) work_->paths.push_back({tree.level, 0, tree.root, std::move(kept_for), claim, only_marks});
 }
 
 /// The block is needed.
-void Reclaimer::meet(const Digest256& hash, const std::vector<NodeId>& kept_for) {
-  const auto block = work_->unmet.extract(hash);
-  if (!block) return;
-  for (const auto node : kept_for) kept_in_pass_[work_->of.file_id][node] += block.mapped();
+void Reclaimer::meet(const Digest256& hash, const Path& path) {
+  const auto it = work_->unmet.find(hash);
+  if (it == work_->unmet.end()) return;
+  auto& block = it->second;
+  if (path.only_marks) {
+    block.mark = block.mark.value_or(path.claim);
+    return;
+  }
+  if (is_old(block.put_at)) {
+    for (const auto node : path.kept_for) kept_in_pass_[work_->of.file_id][node] += block.bytes;
+  }
+  count(hash, block, path.claim);
+  work_->unmet.erase(it);
+}
+
+/// Only old blocks to which no tree of this host leads are left after this.
+void Reclaimer::keep_marked() {
+  std::erase_if(work_->unmet, [this](const auto& one) {
+    const auto& [hash, block] = one;
+    if (block.mark) count(hash, block, *block.mark);
+    return block.mark || !is_old(block.put_at);
+  });
+}
+
+/// The history of a roaming host does not give way on demand, since it may have the only copies.
+void Reclaimer::count(const Digest256& hash, const Block& block, Claim claim) {
+  if (claim == Claim::kLive) return work_->live.push_back(hash);
+  if (claim == Claim::kHeld || block.mark == Claim::kHeld || (claim == Claim::kPast && ring_.roams())) return;
+  const auto senders = contacts_.senders_of(block.put_at);
+  const bool is_coming = claim == Claim::kEnding || block.mark || !is_old(block.put_at) || !senders.empty();
+  if (!senders.empty()) unsettled_.insert(work_->of.file_id);
+  if (is_coming && !is_write_waiting()) return;
+  if (!std::ranges::all_of(senders, [this](NodeId node) { return ring_.peers.healthy(node); })) return;
+  if (!frees_its_bytes(hash)) return;
+  auto& yield = account_.count(work_->of.file_id);
+  (is_coming ? yield.coming_bytes : claim == Claim::kPast ? yield.past_bytes : yield.spare_bytes) += block.bytes;
+}
+
+/// Equal blocks share their bytes, a patch has hardly any, and the base of a patch stays with it.
+bool Reclaimer::frees_its_bytes(const Digest256& hash) {
+  const auto is_patch = [this](const Digest256& one) { return disk_.store.patch_of(work_->of.key(one)) != nullptr; };
+  if (!work_->has_live_patch) work_->has_live_patch = std::ranges::any_of(work_->live, is_patch);
+  if (*work_->has_live_patch) return false;
+  if (++looks_ % kBlocksPerStep == 0 && steps_ > 1) --steps_;
+  return !is_patch(hash) && disk_.store.marked(mark_of(hash), UINT64_MAX).size() <= 1;
 }
 
 BlockSet Reclaimer::unmet_blocks(const Digest256& from, std::size_t limit) const {
@@ -294,10 +422,12 @@ BlockSet Reclaimer::unmet_blocks(const Digest256& from, std::size_t limit) const
 
 void Reclaimer::ask_all() {
   const auto partition = partition_of(work_->of.volume, block_partition_key(work_->of.key({})));
+  keep_marked();
+  if (work_->unmet.empty()) return;
   work_->asked.emplace();
   for (const auto& hash : unmet_blocks().hashes) {
     const auto senders = contacts_.senders_of(disk_.put_at(work_->of.key(hash)));
-    if (!senders.empty()) meet(hash, senders);
+    if (!senders.empty()) meet(hash, {.kept_for = senders, .claim = Claim::kEnding});
   }
   for (const auto node : ring_.placement.hosts()) {
     if (node == run_.config.self || !ring_.peers.healthy(node) || work_->unmet.empty()) continue;
@@ -319,12 +449,17 @@ void Reclaimer::ask_for_trees(NodeId node, Bytes after, const std::optional<Dige
 }
 
 void Reclaimer::listed(const std::optional<Digest256>& from, const Response<ListTreesReply>& got) {
-  if (!got) return give_up();
+  if (!got) {  // a write waits for the next try
+    for (const auto& [hash, block] : work_->unmet) count(hash, block, Claim::kEnding);
+    return give_up();
+  }
   for (std::size_t i = 0; i < got->trees.size(); ++i) {
     const BlockTree tree{work_->of.file_id, got->trees[i].level, got->trees[i].root};
-    work_->sheds&& i < got->past_trees ? work_->beyond_room.push_back(tree) : add(tree);
+    // No version here needs these blocks, so the other host is about to hear of that.
+    if (i >= got->past_trees) add(tree, Claim::kEnding);
+    if (i < got->past_trees && !work_->yields) work_->last_trees.emplace_back(tree, Claim::kSpare);
   }
-  for (const auto& hash : got->kept) meet(hash, {});
+  for (const auto& hash : got->kept) meet(hash, {.claim = Claim::kEnding});
   const auto beyond_all = tree_ref_prefix(work_->of.volume, work_->of.file_id).append(sizeof(Digest128), '\xff');
   if (!got->after.empty() || from) ask_for_trees(got.from, got->after.empty() ? beyond_all : got->after, from);
   go_on();
@@ -334,8 +469,9 @@ void Reclaimer::listed(const std::optional<Digest256>& from, const Response<List
 void Reclaimer::follow_path() {
   const auto path = work_->paths.front();
   const auto span = span_of(path.level, path.index);
-  if (span == work_->of.span) meet(path.hash, path.kept_for);
-  if (path.level == 0 || work_->unmet.empty() || !work_->followed.emplace(path.level, path.index, path.hash).second)
+  if (span == work_->of.span) meet(path.hash, path);
+  if (path.level == 0 || work_->unmet.empty() ||
+      !work_->followed.emplace(path.level, path.index, path.hash, path.only_marks).second)
     return work_->paths.pop_front();
   --steps_;
   if (const auto* node = upper_nodes_.use(Bytes(bytes_view(path.hash)))) return follow(*node);
@@ -354,13 +490,14 @@ void Reclaimer::follow(const SharedBytes& node) {
   const auto span = work_->of.span;
   if (path.level == 1) {
     if (path.index != span) return;
-    for (std::uint64_t i = 0; i < BlockTree::kFanOut; ++i) meet(child(*node, i), path.kept_for);
+    for (std::uint64_t i = 0; i < BlockTree::kFanOut; ++i) meet(child(*node, i), path);
     return;
   }
   const auto index = span / spans_below(static_cast<std::uint8_t>(path.level - 1));
   if (index / BlockTree::kFanOut != path.index) return;
   const auto hash = child(*node, index % BlockTree::kFanOut);
-  if (hash != kHole) work_->paths.push_front({static_cast<std::uint8_t>(path.level - 1), index, hash, path.kept_for});
+  const auto level = static_cast<std::uint8_t>(path.level - 1);
+  if (hash != kHole) work_->paths.push_front({level, index, hash, path.kept_for, path.claim, path.only_marks});
   constexpr std::size_t kEntryBytes = 256;
   upper_nodes_.put(Bytes(bytes_view(path.hash)), node, kEntryBytes + node->size());
   while (upper_nodes_.bytes() > kMostUpperNodeBytes) upper_nodes_.erase(upper_nodes_.oldest().key);
@@ -368,7 +505,15 @@ void Reclaimer::follow(const SharedBytes& node) {
 
 /// The node of the first path, from who may have it. What is nowhere may lead to all that there is.
 void Reclaimer::fetch_next() {
-  if (work_->left.empty()) return give_up();
+  if (work_->left.empty()) {
+    // The nodes of a tree that has yielded are gone, and other hosts may name it for as long as a laptop is away.
+    if (work_->paths.front().claim == Claim::kSpare) {
+      for (const auto& [hash, block] : work_->unmet) {
+        if (is_old(block.put_at)) count(hash, block, Claim::kSpare);
+      }
+    }
+    return give_up();
+  }
   const auto node = work_->left.back();
   work_->left.pop_back();
   const auto& path = work_->paths.front();
@@ -393,7 +538,7 @@ void Reclaimer::finish() {
   const bool is_late = run_.now.mono_ms - work_->began_ms > run_.config.reclaim_after_ms / 2;
   if (std::exchange(work_->has_erased, true) && is_late) return give_up();
   const auto set = unmet_blocks({}, kMaxBlocksOfSet);
-  const auto asked = *work_->asked;
+  const auto asked = work_->yields ? std::vector<NodeId>() : *work_->asked;
   for (const auto& hash : set.hashes) work_->unmet.erase(hash);
   if (work_->unmet.empty()) give_up();  // the next pass looks at the blocks that are left
   steps_ -= std::min(steps_, 1 + set.hashes.size() / kBlocksPerStep);
@@ -439,7 +584,10 @@ void Reclaimer::list_trees(const Message& message, const ListTrees& of) {
   if (!page) return answer(Refusal{page.error()});
   ListTreesReply reply;
   if (!page->complete) reply.after = tree_ref_key(page->refs.back());
-  reply.past_trees = page->refs.size() - std::ranges::stable_partition(page->refs, is_of_past).size();
+  const auto gives_way = [this](const TreeRef& ref) {
+    return is_of_past(ref) || claim_of(ref, /*is_for_own_disk=*/false) == Claim::kSpare;
+  };
+  reply.past_trees = page->refs.size() - std::ranges::stable_partition(page->refs, gives_way).size();
   for (const auto& ref : page->refs) reply.trees.push_back({{}, ref.tree.level, ref.tree.root});
   // Else the asker would erase these, and anti-entropy would give them back, again and again.
   for (const auto& hash : of.blocks.hashes) {

@@ -18,11 +18,16 @@
 // A host without room for all of the history follows the trees beyond its room last, and sheds the blocks that only
 // these lead to (shedding.h).
 //
+// A pass also counts the blocks that could give way to a write (disk/space_account.h). While a write waits for space,
+// passes follow each other at once, and some files *yield*: the host drops its references for laptops that are away,
+// and passes over the trees that other hosts keep only for these or for their histories. It erases its own copies
+// alone. A laptop that has edited or moved such a file, and has only a part of it, returns with an incomplete file.
+//
 // A host that keeps no record of contacts yet cannot tell what an absent member needs. Passes then run only while all
 // members are in reach, and only on the first owner and on hosts that are short of room. Such a host compares no blocks
 // (room.h), so the first owner may never learn of its blocks.
 //
-// Why no needed block is erased:
+// Why no other needed block is erased:
 //  - A version is put after its blocks. It may use blocks of an older version without putting them again. References to
 //    the older version stay on each host for reclaim_after_ms after the version has left the row. A mount that works on
 //    a file for longer has them held, or puts those blocks again (Client::hold_trees).
@@ -58,7 +63,7 @@ namespace kinfs::cluster {
 
 class Reclaimer : Uses<Run, const Ring, OwnDisk, Effects, Network> {
  public:
-  Reclaimer(Uses shared, const Contacts& contacts, const TreeRefs& refs, Shedding& shedding)
+  Reclaimer(Uses shared, const Contacts& contacts, TreeRefs& refs, Shedding& shedding)
       : Uses(shared), contacts_(contacts), refs_(refs), shedding_(shedding) {}
   /// See Node::resume() and Node::upkeep_state().
   void resume(const UpkeepState& state);
@@ -66,6 +71,10 @@ class Reclaimer : Uses<Run, const Ring, OwnDisk, Effects, Network> {
   /// Call it before anything has saved in this tick.
   void tick();
   SpaceView view() const;
+  /// Returns the bytes that would give way to a write within seconds.
+  std::uint64_t ready_bytes() const;
+  /// Whether there are such bytes, or space is being made already.
+  bool may_make_space() const { return shedding_.duty().lacking_bytes.value_or(0) != 0 || ready_bytes() != 0; }
   /// Makes only short pauses between the passes of the next half minute.
   void hurry();
 
@@ -74,19 +83,37 @@ class Reclaimer : Uses<Run, const Ring, OwnDisk, Effects, Network> {
   void reclaim(const Message& message, const Reclaim& what);
 
  private:
+  /// The reason for which a tree keeps its blocks. The trees of this host are followed in this order.
+  enum class Claim : std::uint8_t {
+    kLive,
+    kHeld,    // a near host that is away, or a program, needs it for an unknown time
+    kEnding,  // its version has gone lately, and a program may have it open
+    kPast,    // the history of this host has it
+    kSpare,   // see Yield
+  };
   /// A node on the way from the root of a tree down to the present span.
   struct Path {
     std::uint8_t level = 0;
     std::uint64_t index = 0;  // among the nodes of its level
     Digest256 hash{};
     std::vector<NodeId> kept_for = {};  // the members that are away, if the tree is kept for these alone
+    Claim claim = Claim::kLive;
+    bool only_marks = false;  // its blocks stay unmet, so that later trees can say more of them
+  };
+  struct Block {
+    std::uint32_t bytes = 0;
+    std::uint64_t put_at = 0;
+    std::optional<Claim> mark = {};  // the first one that has marked it
   };
   /// Old blocks of one file and one span. It takes all of them, up to a limit, so that each tree is followed once.
+  /// While a write waits it has the young ones too, but only to count them.
   struct Work {
     BlockSet of;                // without hashes
-    std::map<Digest256, std::uint32_t> unmet;  // blocks to which no tree has led yet, with their sizes
+    std::map<Digest256, Block> unmet;  // blocks to which no tree has led yet
+    std::vector<Digest256> live;       // that were met
+    std::optional<bool> has_live_patch;
     std::int64_t began_ms = 0;
-    std::set<std::tuple<std::uint8_t, std::uint64_t, Digest256>> followed;  // the places and hashes of paths
+    std::set<std::tuple<std::uint8_t, std::uint64_t, Digest256, bool>> followed;  // paths, without their claims
     std::deque<Path> paths;     // to follow
     OpenCalls lists;            // members that have not sent all their references
     std::optional<std::vector<NodeId>> asked;  // the members in reach, once they are asked
@@ -94,7 +121,8 @@ class Reclaimer : Uses<Run, const Ring, OwnDisk, Effects, Network> {
     std::vector<NodeId> left;                  // owners to ask for that node next
     bool has_erased = false;
     bool sheds = false;
-    std::vector<BlockTree> beyond_room;  // trees of histories that are still to be followed
+    bool yields = false;
+    std::vector<std::pair<BlockTree, Claim>> last_trees;  // beyond the room of the history, or spare on another host
     BlockSet to_shed;                    // the blocks that were unmet before those
   };
 
@@ -110,13 +138,20 @@ class Reclaimer : Uses<Run, const Ring, OwnDisk, Effects, Network> {
   void go_on();
   bool next_work();
   void go_on_after(const Bytes& last);
+  bool is_write_waiting() const { return shedding_.duty().lacking_bytes.has_value(); }
+  bool is_pass_due();
   bool begin_pass();
   void end_pass();
   bool fits_last_work(const BlockKey& key) const;
   void take(const std::vector<Item>& items);
   void begin(Work work);
-  void add(const BlockTree& tree, std::vector<NodeId> kept_for = {});
-  void meet(const Digest256& hash, const std::vector<NodeId>& kept_for);
+  Claim claim_of(const TreeRef& ref, bool is_for_own_disk) const;
+  void add_unused(std::vector<TreeRef> refs, bool has_version);
+  void add(const BlockTree& tree, Claim claim, std::vector<NodeId> kept_for = {}, bool only_marks = false);
+  void meet(const Digest256& hash, const Path& path);
+  void count(const Digest256& hash, const Block& block, Claim claim);
+  bool frees_its_bytes(const Digest256& hash);
+  void keep_marked();
   /// Returns at most `limit` of them, from the hash `from` on.
   BlockSet unmet_blocks(const Digest256& from = {}, std::size_t limit = SIZE_MAX) const;
   void ask_all();
@@ -132,9 +167,15 @@ class Reclaimer : Uses<Run, const Ring, OwnDisk, Effects, Network> {
   void erase(const BlockSet& set);
 
   const Contacts& contacts_;
-  const TreeRefs& refs_;
+  TreeRefs& refs_;
   Shedding& shedding_;
   ChangedFiles& changed_files_ = disk_.changes.changed_files(this);
+  SpaceAccount& account_ = disk_.changes.account(this);
+  std::uint64_t passes_ = 0;
+  bool has_counted_all_ = false, was_write_waiting_ = false;
+  std::optional<std::uint64_t> awaited_sweeps_;        // by the next pass, while a write waits
+  std::set<Bytes> yielding_;                           // files of the present pass
+  std::shared_ptr<const std::set<Bytes>> past_files_;  // see SpaceView
   std::optional<ChangedFiles> files_;  // of the present pass
   // Files with blocks whose use may end without any change here. They are looked at less and less often.
   std::set<Bytes> unsettled_;
@@ -154,6 +195,7 @@ class Reclaimer : Uses<Run, const Ring, OwnDisk, Effects, Network> {
   std::int64_t began_ms_ = 0;  // the present pass
   std::int64_t settled_ms_ = 0;  // until then mounts of members that were away may not have named their open files
   bool syncs_ = false;           // the last erasure is not on disk yet
+  std::size_t looks_ = 0;        // at blocks that were counted
   std::size_t steps_ = 0;        // left in this round
 };
 

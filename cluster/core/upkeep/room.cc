@@ -15,8 +15,8 @@ namespace {
 constexpr std::uint64_t kLeastLeftFree = 192 << 20;  // the store refuses blocks below 128 MiB
 constexpr std::uint64_t kMostLeftFree = 4ull << 30;  // of the disk; a tenth of a small one
 constexpr std::uint64_t kMostMargin = 1ull << 30;    // a tenth of a small room
-constexpr std::uint32_t kMostLateKib = 128 << 10;   // so much may be evicted in vain
-constexpr std::int64_t kMakesSpaceMs = 10'000;      // after an eviction
+constexpr std::uint32_t kMostLateKib = 128 << 10;    // so much may be evicted in vain
+constexpr std::int64_t kMakesSpaceMs = 10'000;       // after an eviction
 constexpr std::int64_t kMeasureMs = 100;
 constexpr std::int64_t kSurveyAgainMs = 1000;
 constexpr std::int64_t kSurveyRestPerSpanMs = 5;
@@ -24,18 +24,15 @@ constexpr std::int64_t kOwnersSyncMs = 5000;
 constexpr std::int64_t kCountAgainMs = 1000;
 constexpr std::int64_t kReadLatelyMs = 2000;
 constexpr std::int64_t kWriteWaitsMs = 30'000;  // for the next eviction; mounts try for longer
+constexpr std::int64_t kPutWaitsMs = 8000;      // less than a call of a mount lasts
+constexpr std::uint64_t kNearlyShortBytes = 1ULL << 30;
 constexpr std::int64_t kForgetUnnamedMs = 10'000;
+constexpr std::uint16_t kSampledPartitions = 32;
 constexpr std::size_t kRefsCountedAtOnce = 64;
 constexpr std::size_t kMostQuestions = 64;
 constexpr std::size_t kBlocksOfQuestion = 64;
 constexpr std::size_t kMostEvictedAtOnce = 256;  // an owner may read each block that it is asked about
 constexpr std::size_t kMostJournalBlocks = 100'000;
-
-/// A host that lacks blocks fills its disk to the brim. Without a margin, each temporary file would start a comparison.
-bool has_room_again(const StoreUsage& usage) {
-  const auto margin = std::min<std::uint64_t>(usage.total_bytes / 64, 256 << 20);
-  return usage.free_bytes >= kBlockReserves * reserve_of(usage.total_bytes) + margin;
-}
 
 std::uint64_t left_free(const StoreUsage& usage) {
   return std::clamp(usage.total_bytes / 10, kLeastLeftFree, kMostLeftFree);
@@ -48,8 +45,7 @@ bool is_past_part(EvictedSpan::Part part) {
 
 /// Whether the store is about to refuse blocks. The slack is for those that come with a row.
 bool is_nearly_full(const StoreUsage& usage) {
-  const auto reserve = reserve_of(usage.total_bytes);
-  return usage.total_bytes != 0 && usage.free_bytes < kBlockReserves * reserve + reserve / 4;
+  return usage.total_bytes != 0 && room_for_write(usage, kBlockReserves) < slack_of(usage.total_bytes);
 }
 
 }  // namespace
@@ -102,7 +98,8 @@ RoomView Room::view() const {
           .is_disk_tight = was_disk_tight_,
           .is_evicting = !unwanted_.empty() || (!questions_.empty() && is_unwanted_part(questions_.front().part)),
           .keeps_pinned = keeps_pinned_,
-          .is_making_space = evicted_ms_ && run_.now.mono_ms - *evicted_ms_ < kMakesSpaceMs};
+          .is_making_space = evicted_ms_ && run_.now.mono_ms - *evicted_ms_ < kMakesSpaceMs,
+          .has_waiting_put = puts_wait_ && run_.now.mono_ms - puts_wait_->last_ms < kSurveyAgainMs};
 }
 
 void Room::pin(std::optional<std::set<Bytes>> files, std::uint64_t bytes) {
@@ -125,9 +122,30 @@ void Room::set_unwanted(const std::vector<BlockKey>& spans) {
   if (!spans.empty()) run_.tick_soon();
 }
 
-std::optional<Error> Room::admit(const BlockKey& key) {
+std::optional<Error> Room::wait_for_space() {
+  if (!disk_.store.usage().full || others_have_room()) {
+    puts_wait_.reset();
+    return std::nullopt;
+  }
+  const auto now_ms = run_.now.mono_ms;
+  const bool goes_on = puts_wait_ && now_ms - puts_wait_->last_ms < kWriteWaitsMs;
+  puts_wait_ = Wait{goes_on ? puts_wait_->since_ms : now_ms, now_ms};
+  if (now_ms - puts_wait_->since_ms > kPutWaitsMs) return std::nullopt;
+  return Error{Errc::kBusy, "the disk is full, and this host is making space; try again in a moment"};
+}
+
+bool Room::others_have_room() const {
+  const auto has_room = [this](NodeId host) {
+    return host != run_.config.self && !ring_.placement.head().roams(host) && ring_.peers.healthy(host) &&
+           !ring_.is_full(host);
+  };
+  return !ring_.roams() && std::ranges::any_of(ring_.placement.hosts(), has_room);
+}
+
+std::optional<Error> Room::admit(const BlockKey& key, bool may_get_space) {
+  if (ring_.roams() && run_.config.reclaim_after_ms != 0) unnamed_[key] = disk_.age_ms();
+  if (auto busy = may_get_space && is_nearly_short_ ? wait_for_space() : std::nullopt) return busy;
   if (!ring_.roams()) return std::nullopt;
-  if (run_.config.reclaim_after_ms != 0) unnamed_[key] = disk_.age_ms();
   const auto usage = disk_.store.usage();
   if (!is_nearly_full(usage)) return std::nullopt;
   const auto now_ms = run_.now.mono_ms;
@@ -146,28 +164,36 @@ std::optional<Error> Room::admit(const BlockKey& key) {
   return Error{Errc::kBusy, "the disk is nearly full, and this host is evicting files; try again in a moment"};
 }
 
-StoreUsage Room::usage_for_programs(std::uint64_t past_bytes) const {
+StoreUsage Room::usage_for_programs(std::uint64_t ready_bytes) const {
   auto usage = disk_.store.usage();
-  if (usage.total_bytes != 0) usage.free_bytes += std::min(past_bytes, usage.block_bytes);
-  const auto has_room = [this](NodeId host) {
-    return host != run_.config.self && !ring_.placement.head().roams(host) && ring_.peers.healthy(host) &&
-           !ring_.is_full(host);
-  };
-  usage.others_have_room = !ring_.roams() && std::ranges::any_of(ring_.placement.hosts(), has_room);
-  if (!may_evict() || usage.total_bytes == 0 || usage.frees_in_vain) return usage;
-  constexpr std::uint16_t kSamples = 32;
-  std::uint64_t reached = 0;
-  for (std::uint16_t partition = 0; partition < kPartitions; partition += kPartitions / kSamples)
-    reached += are_enough(partition, owners_in_reach(partition)) ? 1 : 0;
+  usage.others_have_room = others_have_room();
+  if (usage.total_bytes == 0) return usage;
+  // The blocks of the journal can go once they have arrived, so a file may be larger than this disk.
+  const auto reached = may_evict() && !usage.frees_in_vain ? partitions_in_reach() : 0;
+  const bool is_sending = reached != 0 && !backlog_.journal_waits();
   const auto staying = pinned_bytes_ + disk_.store.hint_count(kJournal) * BlockTree::kLeafBytes;
-  const auto evictable = (usage.block_bytes - std::min(usage.block_bytes, staying)) / kSamples * reached;
-  usage.free_bytes = std::min(usage.total_bytes, usage.free_bytes + evictable);
+  const auto evictable_beside = [&](std::uint64_t bytes) {
+    return (usage.block_bytes - std::min(usage.block_bytes, bytes)) / kSampledPartitions * reached;
+  };
+  // A young block stays if its file is removed, and only a survey could tell which are.
+  std::uint64_t young = 0;
+  for (const auto& [until, bytes] : new_bytes_) young += bytes;
+  const auto evictable = evictable_beside(staying);
+  const auto free_bytes = free_for_programs(usage, std::max(ready_bytes, evictable_beside(staying + young)));
+  usage.free_bytes += evictable;
   const auto room = room_for_write(usage, kBlockReserves);
   if (evictable != 0) usage.room_for_rows = std::max(usage.room_for_rows, room);
-  // The blocks of the journal can go once they have arrived, so a file may be larger than this disk.
-  const bool is_sending = reached != 0 && !backlog_.journal_waits();
   usage.room_for_blocks = is_sending && usage.room_for_rows != 0 ? UINT64_MAX : room;
+  usage.free_bytes = free_bytes;
   return usage;
+}
+
+/// Returns how many of kSampledPartitions have enough owners in reach to confirm an eviction.
+std::uint64_t Room::partitions_in_reach() const {
+  std::uint64_t out = 0;
+  for (std::uint16_t partition = 0; partition < kPartitions; partition += kPartitions / kSampledPartitions)
+    out += are_enough(partition, owners_in_reach(partition)) ? 1 : 0;
+  return out;
 }
 
 void Room::defer(std::int64_t for_ms) {
@@ -187,6 +213,7 @@ void Room::measure() {
   const bool roams = ring_.roams();
   const auto usage = disk_.store.usage();
   const auto used = usage.block_bytes;
+  if (roams) note_new_bytes(used);
   room_bytes_ = roams ? run_.config.room_bytes : 0;
   if (usage.total_bytes != 0) {
     const auto all = used + free_soon(usage);
@@ -198,8 +225,9 @@ void Room::measure() {
   to_evict_bytes_ = roams && used > (to_evict_bytes_ != 0 ? goal : limit) ? used - goal : 0;
   awaits_late_space_ = usage.late_kib >= kMostLateKib && used <= run_.config.room_bytes;
   keeps_pinned_ = keeps_pinned();
+  is_nearly_short_ = usage.free_bytes < kNearlyShortBytes;
   const bool was_short = ring_.is_short_of_room(), was_full = ring_.is_full(run_.config.self);
-  const bool is_full = usage.full || (was_full && !has_room_again(usage));
+  const bool is_full = usage.full || (was_full && usage.free_bytes < free_when_not_full(usage.total_bytes));
   ring_.set_full(this, is_full);
   lacks_room_ = is_deferred() || is_full || (roams && used >= room_bytes_ - (lacks_room_ ? 3 : 1) * margin);
   spare_bytes_ = room_bytes_ - margin - std::min(used, room_bytes_ - margin);
@@ -207,6 +235,13 @@ void Room::measure() {
   const bool evicts = lacks_room_ || (roams && is_selective_);
   ring_.set_short_of_room(this, evicts || (roams && run_.machine.is_metered), evicts);
   if (roams ? was_short && !ring_.is_short_of_room() : was_full && !is_full) anti_entropy_.compare_all();
+}
+
+void Room::note_new_bytes(std::uint64_t used) {
+  const std::uint64_t young_ms = run_.config.reclaim_after_ms, step_ms = young_ms / 8 + 1;
+  const auto known = std::exchange(known_bytes_, used);
+  if (used > known) new_bytes_[((disk_.age_ms() + young_ms) / step_ms + 1) * step_ms] += used - known;
+  new_bytes_.erase(new_bytes_.begin(), new_bytes_.upper_bound(disk_.age_ms()));
 }
 
 bool Room::may_keep(const BlockKey& key) const {
@@ -461,13 +496,14 @@ void Room::evict() {
       if (!is_safe && is_only_here && can_send) backlog_.keep_hint(batch, kJournal, blocks.key(hash));
     }
   }
-  const bool has_freed = !batch.erase_blocks.empty();
+  const auto freed_bytes = batch.erase_blocks.size() * BlockTree::kLeafBytes;
   if (batch.empty()) return;
   effects_.save(run_.new_id(), std::move(batch));
   syncs_ = true;
-  effects_.after_sync(run_.new_id(), [this, has_freed] {
+  effects_.after_sync(run_.new_id(), [this, freed_bytes] {
     syncs_ = false;
-    if (has_freed) writes_wait_.reset(), evicted_ms_ = run_.now.mono_ms;
+    known_bytes_ -= std::min(known_bytes_, freed_bytes);
+    if (freed_bytes != 0) writes_wait_.reset(), evicted_ms_ = run_.now.mono_ms;
     measure();
     if (to_evict_bytes_ == 0) survey_ms_ = 0;  // only a survey that was not enough needs a rest
   });

@@ -48,11 +48,12 @@ class Room : Uses<Run, Ring, const OwnDisk, Backlog, Effects, Network> {
   void set_selective(bool is_selective);
   void set_unwanted(const std::vector<BlockKey>& spans);
   /// A client wants to put this block. Returns kBusy, so that it asks again, while the disk is nearly full and an
-  /// eviction may help.
-  std::optional<Error> admit(const BlockKey& key);
-  /// Counts the blocks that would make room for a write as free: those that can be evicted, and `past_bytes` of the
-  /// history. File managers refuse a copy that exceeds the free space.
-  StoreUsage usage_for_programs(std::uint64_t past_bytes) const;
+  /// eviction may help, or while it is full and `may_get_space`. A mount waits before that, but a disk may fill at
+  /// once.
+  std::optional<Error> admit(const BlockKey& key, bool may_get_space);
+  /// Returns as the free space what a program can write within seconds. So the reserves of the store are not free, and
+  /// the blocks that would give way are: those that can be evicted, and Reclaimer::ready_bytes().
+  StoreUsage usage_for_programs(std::uint64_t ready_bytes) const;
   /// See Node::defer_blocks.
   void defer(std::int64_t for_ms);
   /// Saves a block that other hosts have already, as if one of them had sent it.
@@ -84,10 +85,14 @@ class Room : Uses<Run, Ring, const OwnDisk, Backlog, Effects, Network> {
 
   bool is_deferred() const { return deferred_until_ms_ && run_.now.mono_ms < *deferred_until_ms_; }
   void measure();
+  void note_new_bytes(std::uint64_t used);
   void count_missing();
   bool is_disk_tight() const;
   bool may_evict() const;
+  std::optional<Error> wait_for_space();
+  bool others_have_room() const;
   bool keeps_pinned() const;
+  std::uint64_t partitions_in_reach() const;
   std::vector<NodeId> owners_in_reach(std::uint16_t partition) const;
   bool are_enough(std::uint16_t partition, const std::vector<NodeId>& have, std::size_t lacking = 0) const;
   bool stays(const Bytes& file_id, Part part) const;
@@ -110,6 +115,8 @@ class Room : Uses<Run, Ring, const OwnDisk, Backlog, Effects, Network> {
   bool is_selective_ = false, lacks_room_ = false, was_disk_tight_ = false;
   std::uint64_t room_bytes_ = 0;
   std::uint64_t to_evict_bytes_ = 0;
+  std::uint64_t known_bytes_ = UINT64_MAX;            // of the blocks at the last measure(), less those evicted since
+  std::map<std::uint64_t, std::uint64_t> new_bytes_;  // of blocks, by the age until which they are young
   std::int64_t measure_ms_ = 0;
   std::optional<std::int64_t> deferred_until_ms_, evicted_ms_;
   bool awaits_late_space_ = false, keeps_pinned_ = true;
@@ -125,6 +132,8 @@ class Room : Uses<Run, Ring, const OwnDisk, Backlog, Effects, Network> {
     std::int64_t since_ms = 0, last_ms = 0;
   };
   std::optional<Wait> writes_wait_;  // since the last eviction
+  std::optional<Wait> puts_wait_;    // for blocks that are to give way
+  bool is_nearly_short_ = false;     // the disk may fill before it is measured again
   /// Young blocks that clients have put, with the age at that time, until a version is known to name them.
   std::map<BlockKey, std::uint64_t> unnamed_;
   std::int64_t forget_unnamed_ms_ = 0;

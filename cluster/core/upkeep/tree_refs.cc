@@ -49,6 +49,7 @@ std::optional<std::set<Digest256>> blocks_in_use(const Reader& store, const Bloc
   if (!page) return std::nullopt;
   std::set<BlockTree> trees;
   for (const auto& ref : page->refs) {
+    if (ref.named_by != ref.kept_for) continue;
     if (!is_of_past(ref) || (with_past && ref.unused_since == 0)) trees.insert(ref.tree);
   }
   return blocks_of_trees(store, trees, key);
@@ -134,6 +135,15 @@ bool TreeRefs::may_be_open(const TreeRef& ref) const {
   return ref.kept_for == NodeId{} && !has_run_out(ref, open_for_ms(ref));
 }
 
+bool TreeRefs::has_ended(const TreeRef& ref) const {
+  return ref.kept_for != NodeId{} || has_run_out(ref, run_.config.reclaim_after_ms);
+}
+
+void TreeRefs::sweep_for_count() {
+  counts_ = true;
+  sweep_again(/*at_once=*/true);
+}
+
 void TreeRefs::sweep_again(bool at_once) {
   is_wanted_ = true;
   if (!at_once) return;
@@ -208,7 +218,7 @@ void TreeRefs::sweep(TreeRef ref, Batch& batch) {
   const bool has_changed = std::exchange(ref.unused_since, since) != since;
   const bool is_named = ref.kept_for != NodeId{};
   const auto keepers = contacts_.keepers_of(ref);
-  const bool has_time = !is_named && !has_run_out(ref, run_.config.reclaim_after_ms);
+  const bool has_time = !has_ended(ref);
   if (!has_time && keepers.empty()) return batch.drop_refs.push_back(std::move(ref));
   if (has_time && since != 0) runs_out(ref);
   // A short inventory compares only the rows of files (inventory.h), so it must name the trees of any other rows.
@@ -220,6 +230,8 @@ void TreeRefs::sweep(TreeRef ref, Batch& batch) {
   if (is_named) sweep_->kept.named.insert(ref.named_by);
   // The reclaimer counts what is kept for members that are away.
   if (!keepers.empty() && (has_changed || sweep_->has_departure)) disk_.changes.note_changed_file(ref.tree.file_id);
+  const bool may_end_soon = is_named ? ref.named_by == ref.kept_for : has_time && since != 0;
+  if (counts_ && may_end_soon) disk_.changes.note_changed_file(ref.tree.file_id);
   if (has_changed) batch.put_refs.push_back(std::move(ref));
 }
 
@@ -230,6 +242,7 @@ void TreeRefs::end_sweep() {
   kept_ = std::move(sweep_->kept);
   sweep_.reset();
   ++sweeps_;
+  counts_ = false;
   if (!is_wanted_) return;  // it has marked nothing, and the disk may sleep
   syncs_ = true;
   effects_.after_sync(run_.new_id(), [this] { syncs_ = false; });

@@ -33,7 +33,8 @@ std::optional<std::set<Digest256>> blocks_of_trees(const Reader& store, const st
                                                    const BlockKey& span);
 /// The same for all references to the file of `key`; also nullopt if they are too many, or cannot be read.
 std::optional<std::set<Digest256>> referenced_blocks(const Reader& store, const BlockKey& key);
-/// The same for all references but those of the history, however many. `with_past` adds those that it still has.
+/// The same for all references, however many, but those of the history and those that another host keeps for a third
+/// one. `with_past` adds those that the history still has.
 std::optional<std::set<Digest256>> blocks_in_use(const Reader& store, const BlockKey& key, bool with_past = false);
 /// As Reader::tree_refs, for the references of `files`, which are named by tree_ref_prefix().
 Result<TreeRefPage> refs_of_files(const Reader& store, const ChangedFiles& files, ByteView after, std::size_t limit);
@@ -59,6 +60,8 @@ class TreeRefs : Uses<Run, OwnDisk, Effects, Network> {
   bool in_use(const TreeRef& ref) const;
   /// Whether a program of this host may write on top of the tree of a reference that is not live.
   bool may_be_open(const TreeRef& ref) const;
+  /// Whether a reference that is not live would be dropped now, if no other member needed it.
+  bool has_ended(const TreeRef& ref) const;
   /// Whether this host has just woken, and its mounts may not have named their open files yet.
   bool has_just_woken() const;
   /// Whether that is so, and clients put blocks shortly before the sleep. No reference may name these yet.
@@ -68,6 +71,8 @@ class TreeRefs : Uses<Run, OwnDisk, Effects, Network> {
 
   /// Asks for a sweep although nothing may have changed: at the usual time, or `at_once`.
   void sweep_again(bool at_once);
+  /// Asks for a sweep at once, which gives the reclaimer all files with references that have yet to run out.
+  void sweep_for_count();
   /// The history has marked a reference of this file as unused.
   void released(const Bytes& file_id);
   /// Returns the files that are not settled; nullopt if they are too many to read at once.
@@ -101,6 +106,7 @@ class TreeRefs : Uses<Run, OwnDisk, Effects, Network> {
   ChangedFiles& unswept_ = disk_.changes.unswept_files(this);
   std::optional<Sweep> sweep_;
   bool syncs_ = false;       // the rows that the last sweep read are on their way to the disk
+  bool counts_ = false;      // see sweep_for_count()
   bool is_wanted_ = true;    // a sweep, even if no row has changed
   std::uint64_t saves_ = 0;  // ChangeLog::tree_saves when the last sweep began
   ContactBook swept_book_;   // the contacts at that time

@@ -52,6 +52,7 @@ Harm harm_of(const Problem& problem, const Status& s) {
     case kNoSpares:
     case kForgottenBytes:
     case kSpaceKept:
+    case kManyOverwrites:
     case kWrongClock:
     case kPaused:
     case kHttp:

@@ -6,12 +6,14 @@
 
 #include "daemon/base/exit_code.h"
 #include "daemon/cli/common/conflict_search.h"
+#include "daemon/cli/common/mounts.h"
 #include "daemon/cli/common/past_path.h"
 #include "daemon/cli/common/progress.h"
 #include "daemon/cli/common/session.h"
 #include "daemon/cli/local/local_calls.h"
 #include "daemon/cli/tree/open_path.h"
 #include "fs/format/links.h"
+#include "fs/format/space_call.h"
 #include "fs/merge/siblings.h"
 #include "fs/past/times.h"
 
@@ -99,6 +101,13 @@ void print_history(const fs::HistoryState& state) {
     fmt::print("To free the room of a removed file or folder for good, run: kinfs forget PATH\n");
 }
 
+Result<void> allow_overwrites(const std::string& mount, const std::string& socket_option) {
+  auto session = Session::open(socket_of_mount(mount, socket_option));
+  if (!session) return pass(std::move(session));
+  const fs::SpaceRequest request{.verb = fs::SpaceRequest::Verb::kAllowOverwrites, .for_ns = fs::kDayNs};
+  return session->ask<fs::SpaceCall>(request).map([](const fs::SpaceResponse&) {});
+}
+
 }  // namespace
 
 int history(const HistoryOptions& options, const std::string& socket_option) {
@@ -107,6 +116,12 @@ int history(const HistoryOptions& options, const std::string& socket_option) {
   const auto answer = past_path(*given).and_then(
       [&](const PastPath& path) { return ask_past(path.mount / fs::kPastFolder, fs::call_to_set(options.limits)); });
   if (!answer) return give_up(answer.error());
+  if (options.allows_overwrites) {
+    const auto done = past_path(*given).and_then(
+        [&](const PastPath& path) { return allow_overwrites(path.mount.string(), socket_option); });
+    if (!done) return give_up(done.error());
+    complain("for a day, the earlier versions of overwritten files give way to new files on all hosts");
+  }
   const auto& state = answer->state;
   if (options.json) {
     print_json({{"days", state.limits.days},

@@ -12,6 +12,7 @@ struct HistoryOptions {
   fs::HistoryLimits limits;
   bool json = false;
   bool lists_all = false;  // a log also has the versions that are no saves
+  bool allows_overwrites = false;  // `kinfs history` ends the protection of overwritten files on all hosts
 };
 
 /// Without a path, takes the usual mount for `socket_option`.

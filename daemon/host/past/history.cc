@@ -134,7 +134,7 @@ void History::note_arrivals(const fs::NamePlace& place, const Row& before, const
     const bool is_early = fs::came_ns(version) > wall_ns + fs::kSecondNs;
     const bool is_restored = fs::is_restored(version);
     if ((!is_early && !is_restored) || before.has_event(version.event)) continue;
-    if (is_restored) restored_.push_back(place);
+    if (is_restored) restored_.push_back(place), overwrites_.restored(place, batch);
     if (is_restored && version.tree) revived_.push_back(*version.tree);
     if (!is_early) continue;
     fs::PastVersion record{
@@ -207,7 +207,6 @@ void History::take_in(const fs::DirectoryId& directory, Departure one, std::int6
   }
   const bool goes_on = is_of_file(one.next_tree);
   const bool may_shrink = tree && !goes_on && block_bytes == 0;
-  const auto ended = may_shrink ? std::optional(fs::NamePlace{directory, record.name}) : std::nullopt;
   const auto left = one.tree_bytes - block_bytes;
   if (tree) block_bytes += goes_on ? bytes_only_in(store_, *tree, one.next_tree, left) : left;
   if (one.may_be_thinned) {
@@ -222,11 +221,17 @@ void History::take_in(const fs::DirectoryId& directory, Departure one, std::int6
     return store_.has_hint(list, RowKey{kVolumeHome, fs::partition_key(directory), fs::sort_key(record.name)});
   };
   const bool is_sent = tree && owners_.roams() && !waits_in(kJournal) && !waits_in(cluster::kWithheld);
+  const bool is_overwritten = tree && record.fate == fs::Fate::kReplaced && !one.changed_by.empty() &&
+                              (!one.may_be_thinned || one.is_last_state) &&
+                              block_bytes >= one.tree_bytes / kLeastRewrittenPart;
+  const fs::NamePlace place{directory, record.name};
+  const auto tree_bytes = one.tree_bytes;
   auto arrival = arrival_of(directory, std::move(one), block_bytes);
   arrival.may_be_thinned |= takes_all_for_steps_;
   arrival.is_sent = is_sent;
   const auto stamp = append(std::move(arrival), now_ns, batch);
-  if (ended) pace_of(*ended).unshared = stamp;
+  if (may_shrink) pace_of(place).unshared = stamp;
+  if (is_overwritten) overwrites_.add(place, stamp, tree_bytes, batch);
 }
 
 std::uint64_t History::append(PastArrival arrival, std::int64_t now_ns, Batch* batch) {

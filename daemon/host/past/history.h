@@ -1,5 +1,5 @@
 // This host's history: takes in the versions that leave its rows, in the same batch, and keeps to its limits. See
-// kinfs-history(7). A write never fails or waits for the history's sake.
+// kinfs-history(7). A write waits or fails for the history's sake only on a full disk; see space_requests.h.
 //
 // Threading: the thread of the node.
 #pragma once
@@ -13,6 +13,7 @@
 #include "daemon/host/past/departures.h"
 #include "daemon/host/past/lone_past.h"
 #include "daemon/host/past/mass_changes.h"
+#include "daemon/host/past/overwrites.h"
 #include "daemon/host/past/owners.h"
 #include "fs/format/orphans.h"
 
@@ -57,6 +58,8 @@ class History {
   bool take_has_obeyed() { return std::exchange(has_obeyed_, false); }
   /// The caller passes its evictions on to the node.
   LonePast& lone_past() { return lone_; }
+  Demand& demand() { return demand_; }
+  Overwrites& overwrites() { return overwrites_; }
   /// The node has no live file left that it may evict. So lone versions may go, until a near host is in reach.
   void note_no_copies() { has_no_copies_ = true; }
 
@@ -230,8 +233,11 @@ class History {
   bool is_borne(const PastAge& age) const;
   /// Whether the version stays at its turn in `ranking`, and live files are evicted in its place; see lone_past.h.
   bool is_lone(const Ranking& ranking, const PastAge& age) const;
+  /// Whether the version is one of overwrites.h, and outlasts a short disk.
+  bool is_held(const PastAge& age) const;
   bool evict_for(Shortage& shortage);
   bool drop_steps(std::int64_t now_ns);
+  bool drop_for_write(std::int64_t now_ns);
   bool drop_for_room(std::int64_t now_ns);
   void note_paid(std::uint64_t bytes);
   /// Call it for an entry that has got another size.
@@ -318,6 +324,9 @@ class History {
   PendingRoom pending_;
   std::set<Bytes> released_;
   BeforeDrop before_drop_;
+  Demand demand_;
+  Ranking for_writes_{Ranking::Of::kBlocks};
+  Overwrites overwrites_{store_};
 };
 
 }  // namespace kinfs::daemon

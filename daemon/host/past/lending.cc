@@ -42,10 +42,10 @@ bool History::keeps_too_much() const {
 
 cluster::PastDuty History::duty() const {
   cluster::PastDuty out{.is_tight = lending_.is_tight && !owners_.roams()};
-  if (!lacks_room()) {
-    out.block_bytes = owners_.roams() ? 0 : table_.sums().block_bytes;
-    return out;
-  }
+  out.is_large = !owners_.roams() && table_.sums().block_bytes > spare_bytes_ / 16;
+  out.protected_bytes = overwrites_.protected_bytes();
+  out.lacking_bytes = demand_.lacking_bytes;
+  if (!lacks_room()) return out;
   for (const auto& one : owners_.roomier()) out.roomier.push_back(one.id);
   out.kept_from = table_.lent().until;
   out.kept = lending_.refused;

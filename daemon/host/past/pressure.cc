@@ -65,6 +65,7 @@ double Ranking::cost_of(const PastAge& age) const {
 
 void Ranking::restart(std::int64_t now_ns) {
   first_.clear();
+  deferred_.clear();
   left_out_ = 0;
   next_stamp_ = 0;
   began_ns_ = now_ns;
@@ -80,6 +81,11 @@ void Ranking::add(const PastAge& age) {
   next_stamp_ = std::max(next_stamp_, age.stamp + 1);
   if (const auto cost = cost_of(age); cost > left_out_) first_.emplace(cost, age.stamp);
   if (first_.size() > kMostRanked) left_out_ = first_.extract(first_.begin()).value().first;
+}
+
+bool Ranking::defer(const PastAge& age) {
+  first_.emplace(cost_of(age) * 1e-9, age.stamp);
+  return deferred_.insert(age.stamp).second;
 }
 
 std::optional<PastAge> Ranking::take(const PastTable& table) {

@@ -2,6 +2,7 @@
 #pragma once
 
 #include <algorithm>
+#include <memory>
 #include <set>
 
 #include "daemon/host/past/table.h"
@@ -9,6 +10,21 @@
 namespace kinfs::daemon {
 
 using fs::PastRoom;
+
+/// Returns the space that the history leaves free: the store's reserve, and some seconds of fast writing.
+constexpr std::uint64_t free_margin(std::uint64_t disk_bytes) {
+  constexpr std::uint64_t kLeast = 384 << 20, kMost = 4ULL << 30;
+  return std::min(std::clamp(disk_bytes / 20, kLeast, kMost), disk_bytes / 4 * 3);
+}
+
+/// The part that a history plays for a write that waits for space; see space_requests.h.
+struct Demand {
+  std::optional<std::uint64_t> lacking_bytes;    // see PastDuty
+  std::uint64_t to_drop_bytes = 0;               // the history counts these down
+  std::shared_ptr<const std::set<Bytes>> files;  // the ids of those whose versions may go for that
+  bool takes_protected = false;                  // see Overwrites
+  bool is_ranked = false, is_exhausted = false;  // the history sets these: it has begun, and has nothing more
+};
 
 /// A disk that is nearly full may have room again in a moment. So the history gives way only to what is written to
 /// kinfs meanwhile, and step by step while the disk refuses blocks for long.
@@ -72,6 +88,8 @@ class Ranking {
   }
   /// Returns the entry that is to go next; nullopt if it has gone or changed, or if empty().
   std::optional<PastAge> take(const PastTable& table);
+  /// Puts a taken entry back, behind all but the protected ones. Returns false if it has been there before.
+  bool defer(const PastAge& age);
   bool empty() const { return first_.empty(); }
   /// A planted bug, for the simulator: the oldest go first.
   void ignore_sizes() { ignores_sizes_ = true; }
@@ -82,6 +100,7 @@ class Ranking {
   const Of of_;
   bool ignores_sizes_ = false;
   std::set<std::pair<double, std::uint64_t>> first_;  // cost and stamp
+  std::set<std::uint64_t> deferred_;                  // stamps
   double left_out_ = 0;                               // the highest cost that is not in `first_`
   std::uint64_t next_stamp_ = 0;
   std::int64_t began_ns_ = 0;  // the costs are as of then

@@ -48,12 +48,22 @@ PastService::PastService(History& history, cluster::Node& node, Client& client, 
       index_(index),
       store_(store),
       peers_(calls),
+      space_(history, node, env, calls, store),
       bug_(bug) {
   look_at_members();  // the first trim must not go by the room of this host alone
 }
 
 std::vector<Command> PastService::commands() {
-  return {command_for<fs::AnyPastCall>(std::bind_front(&PastService::serve, this), Command::When::kAtOnce)};
+  return {command_for<fs::AnyPastCall>(std::bind_front(&PastService::serve, this), Command::When::kAtOnce),
+          command_for<fs::SpaceCall>(std::bind_front(&SpaceRequests::serve, &space_), Command::When::kAtOnce)};
+}
+
+void PastService::changing(const RowKey& /*key*/, const Row& before, const Row& after) {
+  const auto has_gone = [&](const Version& old) {
+    const auto goes_on = [&](const Version& one) { return one.tree && one.tree->file_id == old.tree->file_id; };
+    return old.tree && std::ranges::none_of(after.versions, goes_on);
+  };
+  if (!space_.idle() && std::ranges::any_of(before.versions, has_gone)) space_.file_has_gone();
 }
 
 void PastService::report(Status& status) const {
@@ -63,6 +73,7 @@ void PastService::report(Status& status) const {
                                    .disk_short = history_.is_disk_short(),
                                    .mass_changes = history_.mass_changes().size()};
   if (kept.complete_ns != 0) status.history.complete_since = fs::exact_time(kept.complete_ns);
+  space_.report(status);
   if (!history_.table().sums().owes_purge) return;
   for (const auto& one : history_.purge_obstacles())
     status.add_own(Problem::Kind::kForgottenBytes, "has not wiped forgotten versions yet: " + one, one);
@@ -289,8 +300,10 @@ void PastService::pass_on_duty() {
 
 void PastService::tick() {
   const auto now_ms = env_.mono_ms();
-  if (!is_trimming_ && now_ms < next_ms_) return;
+  if (idle() && now_ms < next_ms_) return;
   next_ms_ = now_ms + kPastLookMs;
+  if (bug_ == cluster::PlantedBug::kForgetOverwrites) (void)history_.overwrites().allow_for(fs::kDayNs);
+  space_.tick();
   is_trimming_ = history_.trim(env_.wall_ns());
   look_at_others();
   pass_on_released(history_, node_);

@@ -8,6 +8,7 @@
 #include "cluster/core/node.h"
 #include "daemon/host/past/history.h"
 #include "daemon/host/past/peers.h"
+#include "daemon/host/past/space_requests.h"
 #include "daemon/host/tree/row_index.h"
 #include "fs/rows/env.h"
 
@@ -21,12 +22,13 @@ class PastService : public Service {
   PastService(History& history, cluster::Node& node, Client& client, fs::Env& env, PeerCalls& calls,
               const RowIndex& index, const Store& store, cluster::PlantedBug bug);
 
-  /// The calls of fs/past/calls.h; see PastPeers::ask for a question to another host.
+  /// The calls of fs/past/calls.h, and fs::SpaceCall; see PastPeers::ask for a question to another host.
   std::vector<Command> commands() override;
   void report(Status& status) const override;
   void tick() override;
-  void close() override { history_.save_calendar(); }
-  bool idle() const override { return !is_trimming_; }
+  void changing(const RowKey& key, const Row& before, const Row& after) override;
+  void close() override { space_.close(), history_.save_calendar(); }
+  bool idle() const override { return !is_trimming_ && space_.idle(); }
 
  private:
   /// See MassChanges::WayTo.
@@ -56,6 +58,7 @@ class PastService : public Service {
   const RowIndex& index_;
   const Store& store_;
   PastPeers peers_;
+  SpaceRequests space_;
   const cluster::PlantedBug bug_;
   const std::int64_t started_ns_ = env_.wall_ns();
   std::optional<LayoutId> layout_;  // that the history knows

@@ -13,12 +13,6 @@ namespace {
 constexpr int kIndexSteps = 8;
 constexpr std::uint64_t kMostBacklog = 8192;  // a question waits until these are indexed
 
-/// Returns the space that the history leaves free: the store's reserve, and some seconds of fast writing.
-std::uint64_t free_margin(std::uint64_t disk_bytes) {
-  constexpr std::uint64_t kLeast = 384 << 20, kMost = 4ULL << 30;
-  return std::min(std::clamp(disk_bytes / 20, kLeast, kMost), disk_bytes / 4 * 3);
-}
-
 std::uint64_t beyond(std::uint64_t bytes, std::uint64_t mark) { return bytes - std::min(bytes, mark); }
 
 std::int64_t end_of(const fs::PastVersion& record) {
@@ -126,6 +120,12 @@ bool History::is_lone(const Ranking& ranking, const PastAge& age) const {
   return record && record->version.dot.node == owners_.own().id;
 }
 
+/// A few versions wait until a write needs their space. A laptop leaves all that it has sent to its server.
+bool History::is_held(const PastAge& age) const {
+  if (!overwrites_.holds(age.stamp)) return false;
+  return owners_.roams() ? overwrites_.are_many() && !age.is_sent : overwrites_.are_many() || !owners_.own().is_full;
+}
+
 bool History::evict_for(Shortage& shortage) {
   const auto bytes = lone_.evict(shortage.owed_bytes());
   pending_.dropped(0, bytes, trimmed_ns_);
@@ -140,7 +140,7 @@ void History::note_paid(std::uint64_t bytes) {
 }
 
 void History::rank_anew(const PastAge& age) {
-  for (auto* ranking : {&by_size_, &by_blocks_, &by_records_, &by_steps_}) ranking->changed(age);
+  for (auto* ranking : {&by_size_, &by_blocks_, &by_records_, &by_steps_, &for_writes_}) ranking->changed(age);
 }
 
 /// The steps are counted only once the history is large enough for them to matter.
@@ -149,6 +149,16 @@ bool History::drop_steps(std::int64_t now_ns) {
   if (sums.bytes() <= step_room()) return false;
   if (!table_.count_some_steps()) return sums.step_bytes > step_room() && drop_costliest(by_steps_, now_ns);
   work_ += kTrimSteps / 4;
+  return true;
+}
+
+/// Passes over the versions whose end would free nothing now. Each order of the demand may rank all versions once.
+bool History::drop_for_write(std::int64_t now_ns) {
+  if (demand_.to_drop_bytes == 0 || demand_.is_exhausted) return false;
+  if (for_writes_.empty() && !std::exchange(demand_.is_ranked, true)) for_writes_.restart(now_ns);
+  const auto before = table_.sums().block_bytes;
+  demand_.is_exhausted = !drop_costliest(for_writes_, now_ns);
+  demand_.to_drop_bytes = beyond(demand_.to_drop_bytes, beyond(before, table_.sums().block_bytes));
   return true;
 }
 
@@ -174,7 +184,7 @@ bool History::is_index_due(std::int64_t now_ns) const {
   const auto& [entries, bytes, block_bytes] = table_.backlog();
   const auto& sums = table_.sums();
   return entries != 0 && (std::abs(now_ns - appended_ns_) > fs::kSecondNs || entries >= kMostBacklog ||
-                          sums.limits.days == 0 || bytes > step_room() / 2 ||
+                          demand_.lacking_bytes || sums.limits.days == 0 || bytes > step_room() / 2 ||
                           (bears_all() ? sums.bytes() + bytes : sums.record_bytes + bytes - block_bytes) > room_ ||
                           sums.block_bytes + block_bytes > block_room());
 }
@@ -187,6 +197,7 @@ bool History::trim(std::int64_t wall_ns) {
   const auto now_ns = trimmed_ns_ = time_at(wall_ns);
   if (calendar_.is_unsaved()) save_calendar();
   settle_orphans();
+  overwrites_.expire(now_ns);
   int pages = 0;
   while (pages < kIndexSteps && is_index_due(now_ns) && index_some()) ++pages;
   measure_room(now_ns);
@@ -202,7 +213,7 @@ bool History::trim(std::int64_t wall_ns) {
   purge();
   const auto step = [&] {
     return discount_revived() || discount_succeeded() || drop_oldest(now_ns) || drop_steps(now_ns) ||
-           drop_for_room(now_ns) || lend_oldest();
+           drop_for_write(now_ns) || drop_for_room(now_ns) || lend_oldest();
   };
   for (work_ = 0; work_ < kTrimSteps && step();) ++work_;
   return work_ >= kTrimSteps || pages == kIndexSteps || has_orders_left;
@@ -278,8 +289,14 @@ bool History::drop_costliest(Ranking& ranking, std::int64_t now_ns) {
   work_ += unranked->size() / kReadsPerStep;
   auto age = unranked->empty() ? ranking.take(table_) : std::nullopt;
   if (!age) return true;
-  const auto stays = [&](const PastAge& one) { return &ranking == &by_blocks_ && is_borne(one); };
+  const auto stays = [&](const PastAge& one) {
+    if (&ranking != &for_writes_) return &ranking == &by_blocks_ && is_borne(one);
+    const auto tree = table_.version(one.place, one.stamp).value_or(fs::PastVersion{}).version.tree;
+    const bool is_protected = overwrites_.are_many() && overwrites_.holds(one.stamp) && !demand_.takes_protected;
+    return !tree || !demand_.files->contains(tree->file_id) || is_protected;
+  };
   if (stays(*age)) {
+    if (&ranking == &for_writes_) return true;
     if (borne_.versions++ == 0) borne_.since_ns = now_ns;
     if (!owners_.is_offline()) borne_.bytes += age->block_bytes;  // else this disk is short all the same
     return true;
@@ -288,8 +305,13 @@ bool History::drop_costliest(Ranking& ranking, std::int64_t now_ns) {
     lone_.keep(age->stamp, age->bytes());
     return true;
   }
+  if (&ranking != &for_writes_ && is_held(*age)) {
+    if (ranking.defer(*age)) return true;
+    if (table_.sums().bytes() <= total_room() && table_.sums().block_bytes <= block_room()) return false;
+  }
   // The last version of a removed file counts all blocks that it shares, but would free few of them.
-  if (auto earlier = sharer_of(*age, now_ns); earlier && !stays(*earlier) && !is_lone(ranking, *earlier))
+  if (auto earlier = sharer_of(*age, now_ns);
+      earlier && !stays(*earlier) && !is_lone(ranking, *earlier) && !is_held(*earlier))
     ranking.add(std::exchange(*age, std::move(*earlier)));
   const auto record = table_.version(age->place, age->stamp).value_or(fs::PastVersion{.went_ns = age->went_ns});
   if (!age->is_protected_at(now_ns) && !age->is_gap && is_ancestor(*age, record))
@@ -328,6 +350,7 @@ Result<void> History::drop_content(const PastAge& age, fs::PastVersion record) {
   }
   if (tree) released_.insert(tree->file_id);
   lending_.refused.erase(age.stamp);
+  if (!owners_.roams()) overwrites_.dropped(age.stamp, &batch);  // the server of a laptop still keeps the version
   return table_.commit(batch).map([&] {
     const auto& sums = table_.sums();
     pending_.dropped(beyond(before.record_bytes, sums.record_bytes), beyond(before.block_bytes, sums.block_bytes),

@@ -10,6 +10,7 @@
 #include "daemon/host/tree/choice_keeper.h"
 #include "sim/copy_checker.h"
 #include "sim/reach.h"
+#include "storage/disk/disk_room.h"
 
 namespace kinfs::sim {
 namespace {
@@ -387,8 +388,11 @@ TEST(ALaptopFullOfCopies, AWriteWaitsForTheirEviction) {
   home.world.set_disk(kLaptop, 1024 * kMiB);
   home.wait(2);
   const auto counted = [&] {
-    return (home.did(home.on(kLaptop).files().statfs()).free_bytes - home.world.usage(kLaptop).free_bytes) / kMiB;
+    const auto without_copies = free_for_programs(home.world.usage(kLaptop), 0);
+    return (home.did(home.on(kLaptop).files().statfs()).free_bytes - without_copies + kMiB / 2) / kMiB;
   };
+  EXPECT_EQ(counted(), 0u) << "young blocks would stay if their files were removed";
+  home.wait(360);
   EXPECT_EQ(counted(), 7u);
   home.world.link(kServer, kLaptop).delay_us = 300'000;
   home.world.leave_free(kLaptop, 129 * kMiB);
