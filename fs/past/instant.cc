@@ -43,6 +43,7 @@ Task<Result<Unit>> Instant::take(Filesystem& files) {
   const auto pause = co_await files.pause();
   auto frozen = co_await freeze();
   files.end_pause(pause);
+  if (!frozen) (void)co_await end();  // else it would hold up the removal of snapshots for a minute
   co_return frozen;
 }
 

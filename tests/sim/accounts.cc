@@ -122,6 +122,7 @@ Task<Unit> Accounts::keep_books(SimMount& mount) {
 Task<Result<Bytes>> Accounts::ask(std::size_t host, std::string command, std::vector<std::string> arguments) {
   auto question = fs::unpack<fs::InstantQuestion>(arguments.at(0)).value();
   if (world_.bug() == kSnapshotLiveRows && question.verb == fs::InstantQuestion::Verb::kScan) {
+    co_await rest(world_, 30'000);  // as between the folders of a large tree
     fs::Instant now(std::bind_front(ask_daemon, std::ref(world_), host));
     (void)co_await now.catch_up();
     (void)co_await now.freeze();

@@ -235,7 +235,7 @@ Result<void> BackupRun::finish(const Restic& restic, const std::string& snapshot
   });
   if (done) return files_.set_part_to_check(*daily_, part % Restic::kParts + 1);
   const auto code = done.error().code;
-  if (code == Errc::kCancelled || code == Errc::kNoSpace) return done;
+  if (code == Errc::kCancelled || (code == Errc::kNoSpace && !thinned)) return done;
   if (code == Errc::kBusy) {
     complain("note: another program was using the repository, so the next backup checks and thins it");
     return {};
@@ -270,8 +270,10 @@ Error BackupRun::explained(const Restic& restic, Error error) const {
 /// leave a restore with nothing but old backups.
 Result<Restic::Saved> BackupRun::save(const Restic& restic) {
   BackupSources sources(socket_, files_.mounts_folder());
-  auto saved = sources.open(status_).and_then(
-      [&] { return restic.save(status_.node.name, sources.root(), sources.paths(), own_tag_); });
+  // A full disk of this machine must not pass for that of the backup.
+  if (auto opened = sources.open(status_); !opened)
+    return fail(opened.error().code == Errc::kNoSpace ? Errc::kUnavailable : opened.error().code, opened.error().text);
+  auto saved = restic.save(status_.node.name, sources.root(), sources.paths(), own_tag_);
   if (!saved) return saved;
   saved->leave_out_new_file(sources.contents_bytes());
   if (auto whole = sources.end(); !whole) return pass(std::move(whole));

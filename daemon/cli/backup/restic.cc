@@ -26,13 +26,15 @@ std::string without_fraction(std::string time) {
 
 /// Only later versions of restic have exit codes for some of these.
 tl::unexpected<Error> failure_of_restic(const std::string& words) {
-  constexpr std::array<std::pair<const char*, Errc>, 7> kCauses{{{"wrong password", Errc::kAccess},
-                                                                 {"Is there a repository", Errc::kNotFound},
-                                                                 {"repository is already locked", Errc::kBusy},
-                                                                 {"no space left on device", Errc::kNoSpace},
-                                                                 {"quota exceeded", Errc::kNoSpace},
-                                                                 {"Insufficient Storage", Errc::kNoSpace},
-                                                                 {"", Errc::kUnavailable}}};
+  constexpr std::array<std::pair<const char*, Errc>, 8> kCauses{
+      {{"wrong password", Errc::kAccess},
+       {"Is there a repository", Errc::kNotFound},
+       {"repository is already locked", Errc::kBusy},
+       {"restic-temp-pack-", Errc::kUnavailable},  // on this machine
+       {"no space left on device", Errc::kNoSpace},
+       {"quota exceeded", Errc::kNoSpace},
+       {"Insufficient Storage", Errc::kNoSpace},
+       {"", Errc::kUnavailable}}};
   const auto is_said = [&words](const auto& cause) { return words.find(cause.first) != std::string::npos; };
   return fail(std::ranges::find_if(kCauses, is_said)->second, "restic says: " + words);
 }

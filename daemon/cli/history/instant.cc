@@ -1,5 +1,7 @@
 #include "daemon/cli/history/instant.h"
 
+#include <fmt/format.h>
+
 #include "fs/past/instant.h"
 
 namespace kinfs::daemon {
@@ -23,9 +25,14 @@ void set_paused(const std::vector<std::string>& mounts, bool pauses) {
 Result<std::uint64_t> take_instant(Session& session, const std::vector<std::string>& mounts) {
   auto instant = instant_through(session, 0);
   if (auto begun = session.call([&](Client&) { return instant.catch_up(); }); !begun) return pass(std::move(begun));
+  for (const auto& host : instant.awaited()) {
+    complain(fmt::format("note: this host is still catching up with {}, so the backup may lack its latest changes",
+                         printable(host)));
+  }
   set_paused(mounts, true);
   const auto frozen = session.call([&](Client&) { return instant.freeze(); });
   set_paused(mounts, false);
+  if (!frozen) (void)end_instant(session, instant.number());
   return frozen.map([&](Unit) { return instant.number(); });
 }
 
