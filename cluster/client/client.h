@@ -93,6 +93,12 @@ struct PutResult {
 
 inline constexpr std::size_t kMaxBlocksOfSet = 512;
 inline constexpr std::size_t kMaxTreesHeld = 1024;
+/// The reason for a call of Client::hold_trees(). The numbers are sent.
+enum class Hold : std::uint8_t {
+  kForWork = 0,  // the client reads or copies the trees, and does not say when it is done
+  kOpen = 1,     // programs have their files open; a tree may be a hole, and then only names its file
+  kClosed = 2,   // ends this client's kOpen for the files of the trees, so a short disk need not wait for the time
+};
 inline constexpr const char* kUsesCommand = "note-uses";  // see Client::note_uses
 
 struct PutOptions {
@@ -171,7 +177,7 @@ class Client {
   }
   /// Keeps the blocks of these trees, at most kMaxTreesHeld, even if no version names them any more. Returns for how
   /// many milliseconds; 0: for ever.
-  virtual Task<Result<std::uint32_t>> hold_trees(VolumeId volume, std::vector<BlockTree> trees) = 0;
+  virtual Task<Result<std::uint32_t>> hold_trees(VolumeId volume, std::vector<BlockTree> trees, Hold why) = 0;
   virtual Task<Result<StoreUsage>> usage() = 0;
   /// Gives the own daemon an encoded list of notes (fs/format/use_note.h). Does not wait, and may lose them.
   virtual void note_uses(const Bytes& /*notes*/) {}

@@ -127,6 +127,8 @@ struct VolumesRequest {
 struct HoldTreesRequest {
   VolumeId volume{};
   std::vector<BlockTree> trees;
+  Hold why = Hold::kForWork;
+  ClientId client{};
 };
 /// See Client::changes. Goes to the own daemon alone.
 struct ChangesRequest {
@@ -399,12 +401,14 @@ struct ListTrees {
   Bytes after;               // from the answer before; empty: from the beginning
   std::uint32_t for_ms = 0;  // the sender's reclaim_after_ms: a node with another one refuses
   BlockSet blocks = {};      // of that file, which the sender would erase; it may have no hashes
+  bool is_urgent = false;    // the sender is counting its space; see TreeRefs::hurry()
 };
 struct ListTreesReply {
   std::vector<BlockTree> trees;  // without the file's id; one may come twice
   Bytes after;                   // for the next question; empty: there are no more
   std::vector<Digest256> kept = {};  // those of ListTrees::blocks whose version may be still to come (contacts.h)
   std::uint32_t past_trees = 0;      // so many of the first trees are kept only for the history or for absent laptops
+  bool is_open = false;              // a program there may be using the file; see TreeRefs::is_open()
 };
 /// Asks for a page of the receiver's references to trees of blocks, of all files (upkeep/inventory.h).
 struct ListNeeds {
@@ -412,11 +416,13 @@ struct ListNeeds {
   std::uint32_t for_ms = 0;  // as in ListTrees
   bool with_live = false;    // the answer names the trees of live versions too
   std::optional<Digest128> rows = {};  // the sum of the sender's rows of files, if it takes a short answer
+  bool is_urgent = false;              // as in ListTrees
 };
 struct Need {
   VolumeId volume{};
   BlockTree tree;
   NodeId member = {};  // that needs the tree: the sender, or a member for which the sender keeps it
+  bool has_ended = false;  // no version or program of that member was known to use it
   auto operator<=>(const Need&) const = default;
 };
 /// A node's contact with the member `node`, by the clock of that member; see Contact.

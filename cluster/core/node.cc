@@ -431,6 +431,10 @@ std::uint64_t Node::send_spared_blocks() {
 }
 bool Node::journal_waits() const { return parts_->backlog.journal_waits(); }
 SpaceView Node::space() const { return parts_->reclaimer.view(); }
+
+std::uint64_t Node::writable_bytes() const {
+  return parts_->room.usage_for_programs(parts_->reclaimer.ready_bytes()).free_bytes;
+}
 bool Node::is_full() const { return parts_->ring.is_full(self()); }
 RoomView Node::room() const {
   auto out = parts_->room.view();

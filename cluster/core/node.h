@@ -134,6 +134,8 @@ class Node {
   /// Whether this host goes without blocks, since its disk is full or has hardly any room since.
   bool is_full() const;
   SpaceView space() const;
+  /// Returns the free space that df shows; see Room::usage_for_programs().
+  std::uint64_t writable_bytes() const;
   /// Lets a roaming host count as short of room for so long, so that it gets no blocks unasked. Has no effects.
   void defer_blocks(std::int64_t for_ms);
   /// On a metered line, a roaming host counts as short of room. On battery, the scrub waits. Has no effects.

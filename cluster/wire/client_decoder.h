@@ -215,7 +215,8 @@ class ClientDecoder : public FieldDecoder {
   }
 
   HoldTreesRequest hold_trees(wire::HoldTrees& in) {
-    HoldTreesRequest out{VolumeId{in.volume()}, {}};
+    require(in.why() <= static_cast<std::uint32_t>(Hold::kClosed), "an unknown reason to hold trees");
+    HoldTreesRequest out{VolumeId{in.volume()}, {}, static_cast<Hold>(in.why()), ClientId{in.client()}};
     require(in.file_id_size() == in.root_size() && in.level_size() == in.root_size(), "columns of different lengths");
     length(in.root_size(), static_cast<int>(kMaxTreesHeld), "trees of blocks");
     for (int i = 0; i < in.root_size() && !error(); ++i)

@@ -187,6 +187,8 @@ struct BodyWriter {
   void operator()(wire::Request* out, const HoldTreesRequest& in) {
     auto* hold = out->mutable_hold_trees();
     hold->set_volume(static_cast<std::uint32_t>(in.volume));
+    hold->set_why(static_cast<std::uint32_t>(in.why));
+    hold->set_client(static_cast<std::uint64_t>(in.client));
     for (const auto& tree : in.trees) {
       hold->add_file_id(tree.file_id);
       hold->add_level(tree.level);
@@ -469,6 +471,7 @@ struct BodyWriter {
     list->set_file_id(in.file_id);
     list->set_after(in.after);
     list->set_for_ms(in.for_ms);
+    list->set_is_urgent(in.is_urgent);
     if (!in.blocks.hashes.empty()) put(list->mutable_blocks(), in.blocks);
   }
   void operator()(wire::NodeHeader* out, const ListTreesReply& in) {
@@ -480,12 +483,14 @@ struct BodyWriter {
     reply->set_after(in.after);
     for (const auto& hash : in.kept) reply->add_kept(Bytes(bytes_view(hash)));
     reply->set_past_trees(in.past_trees);
+    reply->set_is_open(in.is_open);
   }
   void operator()(wire::NodeHeader* out, const ListNeeds& in) {
     auto* list = out->mutable_list_needs();
     list->set_after(in.after);
     list->set_for_ms(in.for_ms);
     list->set_with_live(in.with_live);
+    list->set_is_urgent(in.is_urgent);
     if (in.rows) list->set_rows(Bytes(bytes_view(*in.rows)));
   }
   void operator()(wire::NodeHeader* out, const ListNeedsReply& in) {
@@ -497,6 +502,7 @@ struct BodyWriter {
       to->set_level(need.tree.level);
       to->set_root(Bytes(bytes_view(need.tree.root)));
       to->set_member(raw(need.member));
+      to->set_has_ended(need.has_ended);
     }
     reply->set_is_short(in.is_short);
     reply->set_live(Bytes(bytes_view(in.live)));

@@ -324,9 +324,12 @@ class NodeDecoder : public ClientDecoder {
   }
 
   ListTrees list_trees(wire::ListTrees& in) {
-    return {VolumeId{in.volume()}, bounded(in.mutable_file_id(), kMaxFileIdBytes, "a file id"),
-            bounded(in.mutable_after(), kMaxItemKeyBytes, "a place in a list"), in.for_ms(),
-            in.has_blocks() ? block_set(*in.mutable_blocks()) : BlockSet{}};
+    return {VolumeId{in.volume()},
+            bounded(in.mutable_file_id(), kMaxFileIdBytes, "a file id"),
+            bounded(in.mutable_after(), kMaxItemKeyBytes, "a place in a list"),
+            in.for_ms(),
+            in.has_blocks() ? block_set(*in.mutable_blocks()) : BlockSet{},
+            in.is_urgent()};
   }
 
   ListTreesReply list_trees_reply(wire::ListTreesReply& in) {
@@ -338,12 +341,13 @@ class NodeDecoder : public ClientDecoder {
     length(in.kept_size(), static_cast<int>(kMaxBlocksOfSet), "blocks");
     for (int i = 0; i < in.kept_size() && !error(); ++i) out.kept.push_back(block_hash(in.kept(i)));
     out.past_trees = in.past_trees();
+    out.is_open = in.is_open();
     return out;
   }
 
   ListNeeds list_needs(wire::ListNeeds& in) {
     return {bounded(in.mutable_after(), kMaxItemKeyBytes, "a place in a list"), in.for_ms(), in.with_live(),
-            known(in.rows())};
+            known(in.rows()), in.is_urgent()};
   }
 
   ListNeedsReply list_needs_reply(wire::ListNeedsReply& in) {
@@ -355,8 +359,8 @@ class NodeDecoder : public ClientDecoder {
     if (error()) return out;
     for (auto& need : *in.mutable_need()) {
       auto id = bounded(need.mutable_file_id(), kMaxFileIdBytes, "a file id");
-      out.needs.push_back(
-          {VolumeId{need.volume()}, tree(std::move(id), need.level(), need.root()), node(need.member())});
+      out.needs.push_back({VolumeId{need.volume()}, tree(std::move(id), need.level(), need.root()), node(need.member()),
+                           need.has_ended()});
     }
     for (const auto& c : in.contact()) out.contacts.push_back({node(c.node()), {c.listed()}, {c.left()}});
     return out;

@@ -29,6 +29,7 @@ std::string_view name_of(Problem::Kind kind) {
     case kNoSpares: return "no_spares";
     case kForgottenBytes: return "forgotten_bytes";
     case kManyOverwrites: return "many_overwrites";
+    case kPinTooLarge: return "pin_too_large";
     case kLocalStore: return "local_store";
     case kDamagedData: return "damaged_data";
     case kLostData: return "lost_data";

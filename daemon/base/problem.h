@@ -35,6 +35,7 @@ struct Problem {
     kNoSpares,
     kForgottenBytes,
     kManyOverwrites,
+    kPinTooLarge,
     kLocalStore,
     kDamagedData,
     kLostData,

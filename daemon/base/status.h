@@ -89,6 +89,7 @@ struct Status {
     bool full = false;
     std::uint64_t room_after_s = 0;
     std::optional<bool> lacks_holes = {};  // set only if so
+    std::optional<std::uint64_t> writable = {};  // the free space that df shows in a mount
   };
   struct Space {
     struct Kept {

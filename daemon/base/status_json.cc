@@ -182,6 +182,7 @@ void list_fields(JsonFields& f, Status::Disk& v) {
   f("full", v.full);
   f("room_after_s", v.room_after_s);
   f.if_set("lacks_holes", v.lacks_holes);
+  f.if_set("writable", v.writable);
 }
 
 void list_fields(JsonFields& f, Status::Space::Kept& v) {

@@ -8,8 +8,18 @@ namespace kinfs::fs {
 namespace {
 
 constexpr std::int64_t kHoldAgainMs = 1'000;  // after holding failed, and until a daemon has said how long it lasts
+constexpr std::int64_t kNewsMs = 1'000;       // a file that is open for a shorter time costs no call
 constexpr std::size_t kCopyBytes = 1 << 20;
 constexpr std::int64_t kSyncedAfterNs = 120'000'000'000;  // hosts sync unasked long before, and so do their kernels
+
+/// Returns the tree that keeps a file open, if the file may have blocks. A root that no host has would keep all blocks
+/// of its file, since nobody could tell where it leads.
+std::optional<BlockTree> open_tree_of(const OpenFile& file) {
+  if (file.entry().type != FileType::kRegular) return std::nullopt;
+  const auto& id = file.entry().file_id;
+  const auto tree = tree_of({.file_id = id, .root = file.content()->stored_root()});
+  return tree || file.size() <= kInlineBytes ? tree : BlockTree{Bytes(bytes_view(id)), 0, {}};
+}
 
 }  // namespace
 
@@ -19,7 +29,12 @@ std::int64_t BlockHolder::hold_every_ms() const {
 }
 
 void BlockHolder::tick() {
-  if (holding_ || next_hold_ms_ > shared_.env.real_ms()) return;
+  const auto now_ms = shared_.env.real_ms();
+  if (next_news_ms_ <= now_ms && !std::exchange(is_telling_, true)) {
+    next_news_ms_ = now_ms + kNewsMs;
+    spawn(tell_news(), [this](Result<Unit>&&) { is_telling_ = false; });
+  }
+  if (holding_ || next_hold_ms_ > now_ms) return;
   holding_ = true;
   spawn(hold_open(), [this](Result<Unit>&& done) {
     holding_ = false;
@@ -27,8 +42,48 @@ void BlockHolder::tick() {
   });
 }
 
+std::shared_ptr<const BlockTree> BlockHolder::hold_past(BlockTree tree) {
+  auto out = std::make_shared<const BlockTree>(std::move(tree));
+  past_.push_back(out);
+  seen_open_.insert(out->file_id);
+  held_open_.insert(out->file_id);
+  spawn(shared_.client.hold_trees(shared_.volume, {*out}, Hold::kOpen));
+  return out;
+}
+
+Task<Result<Unit>> BlockHolder::tell_news() {
+  std::vector<BlockTree> opened, closed;
+  const auto seen_before = std::exchange(seen_open_, {});
+  std::erase_if(past_, [](const auto& one) { return one.expired(); });
+  for (const auto& one : past_) seen_open_.insert(one.lock()->file_id);
+  for (const auto& [node, file] : files_.all()) {
+    auto tree = open_tree_of(*file);
+    if (!tree) continue;
+    seen_open_.insert(tree->file_id);
+    if (seen_before.contains(tree->file_id) && !held_open_.contains(tree->file_id) && opened.size() < kMaxTreesHeld)
+      opened.push_back(std::move(*tree));
+  }
+  if (!opened.empty()) {
+    const auto held = co_await shared_.client.hold_trees(shared_.volume, opened, Hold::kOpen);
+    if (!held) co_return tl::unexpected<Error>(held.error());
+    for (const auto& tree : opened) held_open_.insert(tree.file_id);
+  }
+  for (const auto& id : held_open_) {
+    if (!seen_open_.contains(id) && closed.size() < kMaxTreesHeld) closed.push_back({id, 0, {}});
+  }
+  // After an error the holds run out by themselves.
+  for (const auto& tree : closed) held_open_.erase(tree.file_id);
+  if (!closed.empty()) (void)co_await shared_.client.hold_trees(shared_.volume, std::move(closed), Hold::kClosed);
+  co_return Unit{};
+}
+
 Task<Result<Unit>> BlockHolder::hold_open() {
   const auto from_ms = shared_.env.real_ms();
+  std::vector<BlockTree> past;
+  for (const auto& one : past_) {
+    if (const auto tree = one.lock(); tree && past.size() < kMaxTreesHeld) past.push_back(*tree);
+  }
+  if (!past.empty()) spawn(shared_.client.hold_trees(shared_.volume, std::move(past), Hold::kOpen));
   std::vector<FilePtr> files;
   for (const auto& [node, file] : files_.all()) {
     if (file->entry().type == FileType::kRegular) files.push_back(file);
@@ -36,8 +91,8 @@ Task<Result<Unit>> BlockHolder::hold_open() {
   while (!files.empty()) {
     std::vector<std::pair<FilePtr, std::optional<TreeRoot>>> held;
     std::vector<BlockTree> trees;
-    const auto add = [&trees](const Entry& entry) {
-      if (auto tree = tree_of(entry)) trees.push_back(std::move(*tree));
+    const auto add = [&trees](std::optional<BlockTree> tree) {
+      if (tree) trees.push_back(std::move(*tree));
     };
     for (; !files.empty() && trees.size() + 2 <= kMaxTreesHeld; files.pop_back()) {
       const auto& file = files.back();
@@ -47,15 +102,15 @@ Task<Result<Unit>> BlockHolder::hold_open() {
         const auto guard = co_await file->lock_content();
         (void)co_await file->seal(SyncedBlocks::kNone);  // after an error, the next round tries again
       }
-      // A root that no host has would keep all blocks of its file, since nobody could tell where it leads.
-      const Entry stored{.file_id = file->entry().file_id, .root = file->content()->stored_root()};
-      add(stored);
-      if (const auto* put = file->draft().offered(); put != nullptr && put->change.put.blocks.empty()) add(put->entry);
-      held.emplace_back(file, stored.root);
+      add(open_tree_of(*file));
+      if (const auto* put = file->draft().offered(); put != nullptr && put->change.put.blocks.empty())
+        add(tree_of(put->entry));
+      held.emplace_back(file, file->content()->stored_root());
     }
     if (trees.empty() && held_for_ms_) continue;
-    const auto for_ms = co_await shared_.client.hold_trees(shared_.volume, std::move(trees));
+    const auto for_ms = co_await shared_.client.hold_trees(shared_.volume, trees, Hold::kOpen);
     if (!for_ms) co_return tl::unexpected<Error>(for_ms.error());
+    for (const auto& tree : trees) held_open_.insert(tree.file_id);
     held_for_ms_ = *for_ms;
     for (const auto& [file, root] : held) {
       // After a gap, blocks may be gone, and holding does not bring them back: see keep().
@@ -156,6 +211,7 @@ Task<Result<Entry>> BlockHolder::copy_blocks(Entry entry, FileId id) {
   FileContent source(shared_.client, shared_.blocks, shared_.volume, from);
   FileContent blocks(shared_.client, shared_.blocks, shared_.volume, nothing);
   auto held_ms = shared_.env.real_ms();
+  bool has_held = false;
   std::int64_t for_ms = held_for_ms_.value_or(kHoldMs);  // 0: the ring never reclaims blocks
   // Whether some blocks may be gone, for example because this process was stopped.
   const auto is_late = [&] { return for_ms != 0 && shared_.env.real_ms() - held_ms > for_ms / 2; };
@@ -170,7 +226,8 @@ Task<Result<Entry>> BlockHolder::copy_blocks(Entry entry, FileId id) {
       at += size;
     }
     const bool is_whole = at >= source.size();
-    if (!is_whole && shared_.env.real_ms() - held_ms < hold_every_ms()) continue;
+    // The first hold comes soon, since both files may count as closed until then.
+    if (!is_whole && shared_.env.real_ms() - held_ms < (has_held ? hold_every_ms() : kNewsMs)) continue;
     auto sealed = co_await blocks.seal(entry, synced_before_put(true));  // the copy replaces the sibling
     if (!sealed) co_return pass(std::move(sealed));
     if (is_whole && !is_late()) break;
@@ -178,9 +235,10 @@ Task<Result<Entry>> BlockHolder::copy_blocks(Entry entry, FileId id) {
     if (auto tree = tree_of(from)) trees.push_back(std::move(*tree));
     if (auto tree = tree_of(entry)) trees.push_back(std::move(*tree));
     const auto asked_ms = shared_.env.real_ms();
-    const auto held = co_await shared_.client.hold_trees(shared_.volume, std::move(trees));
+    const auto held = co_await shared_.client.hold_trees(shared_.volume, std::move(trees), Hold::kForWork);
     if (!held) co_return tl::unexpected<Error>(held.error());
     for_ms = *held;
+    has_held = true;
     if (is_late()) {
       blocks = FileContent(shared_.client, shared_.blocks, shared_.volume, nothing);
       at = 0;

@@ -1,9 +1,12 @@
 // Keeps the blocks of open files that no row names any more, or not yet.
 //
-// The ring reclaims a block some hours after it was put or needed last (cluster/core/upkeep/reclaimer.h). But a
+// The ring reclaims a block some minutes after it was put or needed last (cluster/core/upkeep/reclaimer.h). But a
 // program may go on reading a file after its removal, or write on top of a version that was replaced meanwhile. So
 // this class tells the ring each minute which blocks open files need. If that failed for long, for example because
 // this process was stopped, the next put of such a file puts its blocks again first.
+//
+// A short disk cannot wait for that time (cluster/core/upkeep/tree_refs.h). So a large file is also held within two
+// seconds of its opening, and the daemon hears when it is closed.
 //
 // A version that replaces another one must not outlive its blocks. A near host sends rows to other hosts at once, and
 // these may keep a row while a power cut takes the blocks. So such a put waits until its blocks are synced. A roaming
@@ -16,7 +19,9 @@
 #pragma once
 
 #include <cstdint>
+#include <memory>
 #include <optional>
+#include <set>
 #include <vector>
 
 #include "fs/files/open_files.h"
@@ -29,8 +34,10 @@ class BlockHolder {
  public:
   BlockHolder(Shared& shared, OpenFiles& files) : shared_(shared), files_(files) {}
 
-  /// Holds the blocks of all open files, when it is time.
+  /// Holds the blocks of open files, when it is time. Call it several times a second.
   void tick();
+  /// Holds a tree of the history at once, and for as long as the result lives.
+  std::shared_ptr<const BlockTree> hold_past(BlockTree tree);
   /// Puts the blocks of `entry` again if some may be gone. Call it before a put of `entry`, which brings
   /// `unsent` along.
   Task<Result<Unit>> keep(FilePtr file, Entry entry, std::vector<NewBlock> unsent = std::vector<NewBlock>());
@@ -57,12 +64,15 @@ class BlockHolder {
   Task<Result<Entry>> copy_blocks(Entry entry, FileId id);
   std::int64_t hold_every_ms() const;
   Task<Result<Unit>> hold_open();
+  Task<Result<Unit>> tell_news();
 
   Shared& shared_;
   OpenFiles& files_;
   std::optional<std::uint32_t> held_for_ms_;  // the last answer of Client::hold_trees; nullopt: none yet
-  std::int64_t next_hold_ms_ = 0;
-  bool holding_ = false;
+  std::int64_t next_hold_ms_ = 0, next_news_ms_ = 0;
+  std::set<Bytes> seen_open_, held_open_;  // ids of files: at the last tell_news(), and as the daemon knows them
+  std::vector<std::weak_ptr<const BlockTree>> past_;
+  bool holding_ = false, is_telling_ = false;  // each by itself: a full disk may hold up hold_open() for long
 };
 
 }  // namespace kinfs::fs

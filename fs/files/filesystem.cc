@@ -265,7 +265,6 @@ bool Filesystem::checks_overwrite(const OpenFile& file) const {
 
 Task<Result<std::size_t>> Filesystem::write(std::uint64_t handle, std::uint64_t offset, Bytes data, bool append,
                                             Caller caller) {
-  const auto admitted = co_await gate_.enter();
   auto found = file_of_handle(handle);
   if (!found) co_return pass(std::move(found));
   const FilePtr file = *found;
@@ -276,18 +275,20 @@ Task<Result<std::size_t>> Filesystem::write(std::uint64_t handle, std::uint64_t 
     return tl::unexpected<Error>(why);
   };
   if (auto room = publisher_.check_backlog(); !room) co_return refuse(room.error());
-  if (handles_.at(handle).has_lost()) co_return refuse(*file->draft().lost());  // it would write beside the hole
   // The pages of a shared map come without a caller. Their bytes are written already, so they wait for room in memory.
+  Result<Unit> room = Unit{};
   if (caller.thread != 0) {
-    constexpr std::uint64_t kLeastOverwrite = 32 << 10;  // a database writes its first page, and is not overwritten
-    if (offset == 0 && !append && data.size() >= std::min(kLeastOverwrite, file->size()) && checks_overwrite(*file)) {
-      const auto allowed = co_await room_.admit_overwrite(file->at(), file->size());
+    // A database locks its file, and changes only parts of it.
+    if (!append && offset < file->size() && checks_overwrite(*file) && !locks_.has_any(file->node())) {
+      const auto allowed = co_await room_.admit_overwrite(file->at(), file->shown()->entry);
       if (!allowed) co_return refuse(allowed.error());
     }
-    auto room = co_await room_.admit(file, (append ? file->size() : offset) + data.size(), data.size());
-    if (!room && is_replacing(handles_.at(handle))) file->drop_changes(room.error());
-    if (!room) co_return refuse(room.error());
+    room = co_await room_.admit(file, (append ? file->size() : offset) + data.size(), data.size());
   }
+  const auto admitted = co_await gate_.enter();  // not earlier, since an instant cannot wait for disk space
+  if (!room && is_replacing(handles_.at(handle))) file->drop_changes(room.error());
+  if (!room) co_return refuse(room.error());
+  if (handles_.at(handle).has_lost()) co_return refuse(*file->draft().lost());  // it would write beside the hole
   handles_.at(handle).has_written = true;
   co_await loader_.follow(file, /*has_lock=*/false);
   handle_used(handle, *file);
@@ -320,7 +321,7 @@ Task<Result<Unit>> Filesystem::truncate(FilePtr file, std::uint64_t size, std::u
   if (auto room = publisher_.check_backlog(); !room) co_return pass(std::move(room));
   const Use use(file);
   if (size < file->size() / 2 && checks_overwrite(*file)) {
-    auto allowed = co_await room_.admit_overwrite(file->at(), file->size());
+    auto allowed = co_await room_.admit_overwrite(file->at(), file->shown()->entry);
     if (!allowed) co_return allowed;
   }
   const bool replaces = size == 0 && !file->is_locked_whole();
@@ -618,7 +619,7 @@ Task<Result<Unit>> Filesystem::rename(std::uint64_t from, std::string name, std:
   const auto row = flags.exchange || flags.no_replace ? nullptr : shared_.rows.known(target);
   if (const auto* old = row ? row->view.plain() : nullptr;
       old != nullptr && room_.checks_overwrite_of(target, old->entry))
-    done = co_await room_.admit_overwrite(target, old->entry.size);
+    done = co_await room_.admit_overwrite(target, old->entry);
   if (done && !flags.exchange) done = co_await unread_.keep(target, caller, source);
   if (done) done = co_await links_.rename(source, target, flags, caller);
   if (done && flags.exchange) {  // it ends one file and begins the next at once

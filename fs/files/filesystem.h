@@ -76,6 +76,7 @@ class Filesystem {
   void own_top(std::uint32_t uid, std::uint32_t gid) { attributes_.own_top(uid, gid); }
   /// Every change is on disk at W when its call returns: with `names` those of names, with `data` those of files too.
   void sync_all(bool names, bool data);
+  BlockHolder& holder() { return holder_; }
   /// See RoomCheck::ask_by().
   void ask_for_space_by(RoomCheck::AskForSpace ask) { room_.ask_by(std::move(ask)); }
   /// Continues a mount whose process has died. The kernel still knows `directories`, by node, and the handles of that

@@ -24,8 +24,8 @@ class ForwardingClient : public Client {
   Task<Result<BlockPart>> get_range(BlockKey key, BlockRange range) override {
     return inner_.get_range(std::move(key), range);
   }
-  Task<Result<std::uint32_t>> hold_trees(VolumeId volume, std::vector<BlockTree> trees) override {
-    return inner_.hold_trees(volume, std::move(trees));
+  Task<Result<std::uint32_t>> hold_trees(VolumeId volume, std::vector<BlockTree> trees, Hold why) override {
+    return inner_.hold_trees(volume, std::move(trees), why);
   }
   Task<Result<StoreUsage>> usage() override { return inner_.usage(); }
   void note_uses(const Bytes& notes) override { inner_.note_uses(notes); }

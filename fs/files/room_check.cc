@@ -88,7 +88,7 @@ bool RoomCheck::checks_overwrite_of(const RowId& at, const Entry& old) const {
   return daemon_ && old.type == FileType::kRegular && old.root && !is_local(at.directory);
 }
 
-Task<Result<Unit>> RoomCheck::admit_overwrite(RowId at, std::uint64_t bytes) {
+Task<Result<Unit>> RoomCheck::admit_overwrite_of(RowId at, std::uint64_t bytes) {
   const SpaceRequest request{SpaceRequest::Verb::kOverwrite, 0, bytes, {at.directory, at.name}};
   if (bytes > daemon_->overwrite_bytes) {
     const bool is_allowed = co_await Daemon::ask_for_overwrite(daemon_, request);

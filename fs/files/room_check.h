@@ -32,13 +32,16 @@ class RoomCheck {
   Task<Result<Unit>> admit(FilePtr file, std::uint64_t end, std::size_t bytes);
   /// Whether a change that replaces most of this version must call admit_overwrite() first.
   bool checks_overwrite_of(const RowId& at, const Entry& old) const;
-  /// Fails with kNoSpace if the history protects many overwritten files, and has no space for one more of `bytes`.
+  /// Fails with kNoSpace if the history protects many overwritten files, and has no space for `old` too.
   /// Waits for the daemon only near that limit.
-  Task<Result<Unit>> admit_overwrite(RowId at, std::uint64_t bytes);
+  Task<Result<Unit>> admit_overwrite(RowId at, const Entry& old) {
+    return admit_overwrite_of(std::move(at), used_bytes(old.size, old.holes));
+  }
 
  private:
   struct Daemon;
   Task<Unit> measure();
+  Task<Result<Unit>> admit_overwrite_of(RowId at, std::uint64_t bytes);
   /// Whether the write leaves `slack_bytes` of the room.
   bool fits(const OpenFile& file, std::uint64_t size, std::size_t bytes, std::uint64_t slack_bytes) const;
 

@@ -15,6 +15,7 @@ namespace kinfs::fs {
 namespace {
 
 constexpr std::int64_t kRememberGoneMs = 600'000;  // markers are forgotten about then
+constexpr std::int64_t kSurelyKeptMs = 2000;
 constexpr std::size_t kMostGoneBytes = 8 << 20;
 constexpr std::size_t kGoneRowBytes = 2 << 10;  // without the value, which a state has three times
 constexpr std::size_t kMostMoved = 4096;
@@ -63,6 +64,12 @@ const UnreadVersions::Gone* UnreadVersions::note(const Located& what, const RowI
   const auto* file = row && std::ranges::none_of(row->view.links, is_other_name) ? row->view.plain() : nullptr;
   if (file == nullptr || file->entry.type != FileType::kRegular || file->entry.unreadable || file->entry.size == 0)
     return nullptr;
+  // On a short disk, the file that the remover writes next would else take the space of this version.
+  if (const auto tree = is_removal ? tree_of(file->entry) : std::nullopt) {
+    const auto seen = shared_.rows.history().seen_by(what.at, name, *row, *file, caller);
+    if (seen && is_edited_since(*file, seen->shown))
+      spawn(shared_.client.hold_trees(shared_.volume, {*tree}, Hold::kForWork));
+  }
   const auto after = shared_.rows.known(what.at);
   gone_.put(what.at,
             {file_at, row, after, what.shown->version.event, shared_.env.real_ms(), is_removal, caller.uid, {}},
@@ -144,10 +151,16 @@ Task<Result<Unit>> UnreadVersions::put_back(RowId at, Gone gone, EventId read) {
   const auto& unread = *gone.row->view.plain();
   if (const auto tree = tree_of(unread.entry)) {
     const std::vector trees(1, *tree);
-    const auto held_ms = co_await shared_.client.hold_trees(shared_.volume, trees);
+    const auto held_ms = co_await shared_.client.hold_trees(shared_.volume, trees, Hold::kForWork);
     if (!held_ms) co_return tl::unexpected<Error>(held_ms.error());
     // Its blocks may have been reclaimed: see BlockHolder.
     if (*held_ms != 0 && shared_.env.real_ms() - gone.since_ms > *held_ms / 2) co_return Unit{};
+    // On a short disk they may have given way to a write, since somebody has removed the file.
+    if (shared_.env.real_ms() - gone.since_ms > kSurelyKeptMs) {
+      FileContent content(shared_.client, shared_.blocks, shared_.volume, unread.entry);
+      const auto first = co_await content.read(0, 1);
+      if (!first && first.error().code == Errc::kCorrupt) co_return Unit{};
+    }
   }
   const auto lock = co_await rows.lock(at);
   for (;;) {

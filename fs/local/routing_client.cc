@@ -145,15 +145,15 @@ Task<Result<BlockPart>> RoutingClient::get_range(BlockKey key, BlockRange range)
   return inner_.get_range(std::move(key), range);
 }
 
-Task<Result<std::uint32_t>> RoutingClient::hold_trees(VolumeId volume, std::vector<BlockTree> trees) {
+Task<Result<std::uint32_t>> RoutingClient::hold_trees(VolumeId volume, std::vector<BlockTree> trees, Hold why) {
   std::vector<BlockTree> shared, local;
   for (auto& tree : trees) {
     auto& part = is_local_file(tree.file_id) ? local : shared;
     part.push_back(std::move(tree));
   }
   std::vector<Task<Result<std::uint32_t>>> holds;
-  if (!shared.empty() || local.empty()) holds.push_back(inner_.hold_trees(volume, std::move(shared)));
-  if (!local.empty()) holds.push_back(inner_.hold_trees(kVolumeLocal, std::move(local)));
+  if (!shared.empty() || local.empty()) holds.push_back(inner_.hold_trees(volume, std::move(shared), why));
+  if (!local.empty()) holds.push_back(inner_.hold_trees(kVolumeLocal, std::move(local), why));
   const auto held = co_await when_all(std::move(holds));
   co_return held.front() ? held.back() : held.front();  // one setting gives both volumes their time
 }

@@ -36,7 +36,7 @@ class RoutingClient final : public ForwardingClient {
   Task<Result<SharedBytes>> get_block(BlockKey key) override;
   Task<Result<BlockPart>> get_range(BlockKey key, BlockRange range) override;
   Task<Result<LockResult>> lock(Bytes partition_key, LockCall call) override;
-  Task<Result<std::uint32_t>> hold_trees(VolumeId volume, std::vector<BlockTree> trees) override;
+  Task<Result<std::uint32_t>> hold_trees(VolumeId volume, std::vector<BlockTree> trees, Hold why) override;
   Task<Result<Changes>> changes(std::uint64_t after, bool wants_lease) override;
 
  private:

@@ -315,7 +315,8 @@ bool publish_everything(Mount& mount) {
 
 /// Does not wait for a daemon that is known to be away.
 Task<Result<std::string>> ask_own_daemon(Mount* mount, std::string command, std::vector<std::string> arguments) {
-  if (mount->client->is_elsewhere()) co_return fail(Errc::kUnavailable, "kinfsd does not answer; is it running?");
+  if (!mount->client || mount->client->is_elsewhere())
+    co_return fail(Errc::kUnavailable, "kinfsd does not answer; is it running?");
   co_return co_await mount->client->admin(std::move(command), std::move(arguments));
 }
 
@@ -367,6 +368,27 @@ Result<std::unique_ptr<FuseServer>> connect_kernel(const Options& options, Mount
   return server;
 }
 
+/// Makes the live files and their past, on top of the client.
+void make_trees(const Options& options, Mount& mount) {
+  Client* rows = mount.client.get();
+  if (options.instant)
+    rows = &mount.instant.emplace(*rows, Instant(std::bind_front(ask_own_daemon, &mount), *options.instant));
+  mount.routes.emplace(*rows, [inner = mount.client.get()] { return inner->is_elsewhere(); });
+  mount.env.client = mount.client.get();
+  mount.filesystem = std::make_unique<Filesystem>(*mount.routes, mount.env, kVolumeHome);
+  const auto uid = mount.ids->now().users().stored(::geteuid()), gid = mount.ids->now().groups().stored(::getegid());
+  mount.filesystem->own_top(uid, gid);
+  mount.filesystem->ask_for_space_by(std::bind_front(ask_own_daemon, &mount, SpaceCall::kName));
+  const auto ask_past = [daemon = mount.client.get()](Bytes question) {
+    return daemon->admin(kPastCommand, {std::move(question)});
+  };
+  mount.past.emplace(*rows, mount.env, mount.filesystem->shared().rows, ask_past, uid, gid, mount.env.mono_us());
+  mount.filesystem->shared().inodes.set_top(top_of(options.volume));
+  mount.past->views().set_top(top_of(options.volume));
+  if (!options.instant) mount.past->hold_through(mount.filesystem->holder());
+  if (options.is_for_backup) mount.past->show_hidden_files({top_of(options.volume), uid, gid, ::geteuid() != 0});
+}
+
 std::optional<Refusal> begin(const Options& options, Mount& mount, const Shift& shift) {
   cluster::SocketClientOptions how;
   how.socket_path = options.socket;
@@ -401,22 +423,7 @@ std::optional<Refusal> begin(const Options& options, Mount& mount, const Shift& 
     if (!met && met.error().code == Errc::kFormat) return Refusal{kRefused, met.error().text};
     if (auto refusal = find_volume(options.volume, *mount.client, mount.strand)) return refusal;
   }
-  Client* rows = mount.client.get();
-  if (options.instant)
-    rows = &mount.instant.emplace(*rows, Instant(std::bind_front(ask_own_daemon, &mount), *options.instant));
-  mount.routes.emplace(*rows, [inner = mount.client.get()] { return inner->is_elsewhere(); });
-  mount.env.client = mount.client.get();
-  mount.filesystem = std::make_unique<Filesystem>(*mount.routes, mount.env, kVolumeHome);
-  const auto uid = mount.ids->now().users().stored(::geteuid()), gid = mount.ids->now().groups().stored(::getegid());
-  mount.filesystem->own_top(uid, gid);
-  mount.filesystem->ask_for_space_by(std::bind_front(ask_own_daemon, &mount, SpaceCall::kName));
-  const auto ask_past = [daemon = mount.client.get()](Bytes question) {
-    return daemon->admin(kPastCommand, {std::move(question)});
-  };
-  mount.past.emplace(*rows, mount.env, mount.filesystem->shared().rows, ask_past, uid, gid, mount.env.mono_us());
-  mount.filesystem->shared().inodes.set_top(top_of(options.volume));
-  mount.past->views().set_top(top_of(options.volume));
-  if (options.is_for_backup) mount.past->show_hidden_files({top_of(options.volume), uid, gid, ::geteuid() != 0});
+  make_trees(options, mount);
   const auto has = [&](const char* option) {
     return std::find(options.kernel.begin(), options.kernel.end(), option) != options.kernel.end();
   };

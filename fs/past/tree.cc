@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "fs/files/block_holder.h"
 #include "fs/files/shared.h"
 #include "fs/format/links.h"
 
@@ -138,6 +139,7 @@ Task<Result<std::uint64_t>> PastTree::open(std::uint64_t number, Viewer viewer, 
     auto entry = co_await reader_.whole((*known)->layers.front().id, (*known)->record);
     if (!entry) co_return pass(std::move(entry));
     handle->content = std::make_shared<FileContent>(client_, blocks_, kVolumeHome, *entry);
+    if (const auto tree = tree_of(*entry); tree && holder_ != nullptr) handle->hold = holder_->hold_past(*tree);
   }
   handles_[++last_handle_] = std::move(handle);
   co_return last_handle_;

@@ -18,6 +18,8 @@ namespace kinfs::fs {
 /// Set in the node ids and handles of a PastTree, and in no others.
 inline constexpr std::uint64_t kPastBit = std::uint64_t{1} << 63;
 
+class BlockHolder;
+
 /// The user who makes a call.
 using Viewer = settle::User;
 
@@ -33,6 +35,8 @@ class PastTree {
   Env& env() { return env_; }
   /// Lets .kinfs show the hidden files in place of the history. Call it before any lookup.
   void show_hidden_files(const HiddenFiles::Terms& terms) { hidden_.emplace(client_, reader_.snapshots(), terms); }
+  /// Keeps the blocks of open files from giving way to a write. `holder` must outlive the calls of open().
+  void hold_through(BlockHolder& holder) { holder_ = &holder; }
   bool shows_hidden_files() const { return hidden_.has_value(); }
 
   /// Returns .kinfs itself, whose lookups are not counted.
@@ -64,6 +68,7 @@ class PastTree {
     Viewer viewer;
     std::shared_ptr<FileContent> content;
     std::vector<Listed> names;
+    std::shared_ptr<const BlockTree> hold;
   };
   Result<std::shared_ptr<Handle>> handle_of(std::uint64_t handle) const;
   Task<Result<PastNodes>> visible(std::uint64_t parent, std::string name, Viewer viewer, std::int64_t least_ns);
@@ -74,6 +79,7 @@ class PastTree {
   PastReader reader_;
   PastViews views_;
   std::optional<HiddenFiles> hidden_;
+  BlockHolder* holder_ = nullptr;
   BlockCache blocks_;
   std::map<std::uint64_t, Known> nodes_;
   std::map<std::uint64_t, std::shared_ptr<Handle>> handles_;

@@ -95,7 +95,7 @@ Task<Result<Unit>> Restores::Run::hold_trees() {
         trees.push_back(std::move(*tree));
     }
     if (trees.empty()) break;
-    auto for_ms = co_await shared_.client.hold_trees(shared_.volume, std::move(trees));
+    auto for_ms = co_await shared_.client.hold_trees(shared_.volume, std::move(trees), Hold::kForWork);
     if (!for_ms) co_return pass(std::move(for_ms));
     if (*for_ms != 0) hold_ms_ = std::min(hold_ms_, shared_.env.real_ms() + *for_ms / 4);
   }

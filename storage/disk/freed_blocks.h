@@ -28,7 +28,8 @@ class FreedBlocks {
   }
   /// See BlockFiles::free(). `path` lies on the disk of `blocks`.
   void free(std::vector<BlockLocation> places, BlockFiles& blocks, const std::string& path) {
-    constexpr std::uint64_t kShortBytes = 8ULL << 30;  // with more than that free, nothing waits for the space
+    constexpr std::uint64_t kShortBytes = 1ULL << 30;        // with more than that free, nothing waits for the space
+    constexpr std::uint64_t kLeastCommittedBytes = 1 << 20;  // an fsync must not wait for a commit that gains nothing
     if (places.empty()) return;
     std::uint64_t bytes = 0;
     for (const auto& at : places) bytes += at.length;
@@ -37,7 +38,7 @@ class FreedBlocks {
     lock.unlock();
     const auto before = usage_of(blocks, path);
     blocks.free(std::move(places));
-    if (before.free_bytes < kShortBytes) blocks.commit_freed();
+    if (before.free_bytes < kShortBytes && bytes >= kLeastCommittedBytes) blocks.commit_freed();
     const auto after = usage_of(blocks, path);
     lock.lock();
     is_freeing_ = false;

@@ -509,13 +509,15 @@ Result<NodeMeta> decode_meta(ByteView bytes) {
   return meta;
 }
 
-/// The reference of a member keeps its two hosts in the field of the holder.
+constexpr char kEndedMark = 'e';
+
+/// The reference of a member keeps its two hosts in the field of the holder, and then kEndedMark if that is so.
 static Bytes stored_holder(const TreeRef& ref) {
   Bytes out = ref.holder;
   if (ref.holder != kMemberHolder) return out;
   append_be64(out, static_cast<std::uint64_t>(ref.named_by));
   append_be64(out, static_cast<std::uint64_t>(ref.kept_for));
-  return out;
+  return ref.has_ended ? out + kEndedMark : out;
 }
 
 Bytes encode_tree_ref(const TreeRef& ref) {
@@ -538,7 +540,9 @@ Result<TreeRef> decode_tree_ref(VolumeId volume, ByteView bytes) {
               {volume, std::move(*p.mutable_partition_key()), std::move(*p.mutable_sort_key())},
               std::move(*p.mutable_holder()),
               p.unused_since()};
-  if (!ref.holder.starts_with(kMemberHolder) || ref.holder.size() != kMemberHolder.size() + 16) return ref;
+  constexpr auto kMemberBytes = kMemberHolder.size() + 16;
+  if (!ref.holder.starts_with(kMemberHolder) || ref.holder.size() < kMemberBytes) return ref;
+  ref.has_ended = ref.holder.size() > kMemberBytes && ref.holder.back() == kEndedMark;
   ref.named_by = NodeId{read_be64(ref.holder, kMemberHolder.size())};
   ref.kept_for = NodeId{read_be64(ref.holder, kMemberHolder.size() + 8)};
   ref.holder = kMemberHolder;

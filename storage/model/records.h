@@ -123,7 +123,8 @@ struct TreeRef {
   /// ContactBook::departures when a version here first named the tree; 0 if no member was away then.
   std::uint64_t born = 0;
   NodeId named_by = {};  // if the holder is kMemberHolder: the member whose inventory has named the tree,
-  NodeId kept_for = {};  // and the one that needs it
+  NodeId kept_for = {};  // and the one that needs it,
+  bool has_ended = false;  // and whether no version or program there was known to use it
   bool operator==(const TreeRef&) const = default;
 };
 

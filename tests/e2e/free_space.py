@@ -1,12 +1,13 @@
 """Tests that the free space which df shows can be written now, on small disks of each common file system."""
 import errno
+import glob
 import os
 import random
 import time
 import unittest
 
 from hosts import SHARED, Hosts
-from joining import ATTENTION, DONE
+from joining import ATTENTION, DONE, Joining
 from lab import SLACK, read, wait_until, write
 from room import MIB, Shortly
 
@@ -16,7 +17,7 @@ STEPS = int(os.environ.get("KINFS_STEPS", "8"))
 SEED = int(os.environ.get("KINFS_SEED", "1"))
 
 
-class SmallDisks(Shortly):
+class SmallDisks(Joining):
     """A server and a laptop. Each has a disk of its own, on which another program leaves only so much free."""
     KIND = "ext4"
     FREE_MIB = 300
@@ -30,7 +31,6 @@ class SmallDisks(Shortly):
                       f"mount -o loop {image} {DATA}; rm -rf {DATA}/lost+found")
         self.init(self.server, "--mount", SHARED)
         self.join(self.laptop, self.invite(self.server), "--roaming", "--mount", SHARED)
-        self.keep_for_seconds(20)  # a write on a busy machine may stall for half of that
 
     def free_mib(self, host, path=SHARED):
         disk = os.statvfs(host.path(path))
@@ -90,7 +90,7 @@ class Stories(SmallDisks):
                 story.append(self.step(draw, number, files))
             except OSError as error:
                 self.fail(self.explain(self.server, error, story))
-            time.sleep(draw.choice([0, 0, 5, 35]))  # tidy: allow sleep, unused blocks stay for 20 s
+            time.sleep(draw.choice([0, 0, 3, 10]))  # tidy: allow sleep, df counts a removed file after 5 s
             host = draw.choice([self.server, self.server, self.laptop])
             mib = self.free_mib(host) * 9 // 10
             story.append(f"{mib} MiB on {host.name}")
@@ -123,8 +123,30 @@ class Wishes(SmallDisks):
             self.save(self.server, f"photos/{number}", 4)
         self.synced()
         self.says(self.laptop.run("kinfs", "pin", SHARED + "/photos"), ATTENTION, "pinned")
+        self.says(self.laptop.run("kinfs", "status"), ATTENTION, "no space for all pinned files", "kinfs unpin")
         self.laptop.must("kinfs", "pause")
         self.save(self.laptop, "essay", 5)
+
+    def test_a_film_that_is_removed_makes_space_for_the_next_one(self):
+        self.leave_free(self.server, 300)
+        for host in self.hosts.all:
+            self.save(host, "old", 110)
+            self.synced()
+            os.unlink(self.on(host, "old"))
+            wait_until(lambda: self.free_mib(self.server) > 120, 15, "df shows the space")
+        self.assertAlmostEqual(self.server.status()["disk"]["writable"] // MIB, self.free_mib(self.server), delta=5)
+        self.save(self.server, "new", 110)
+
+    def test_a_past_version_that_is_being_read_is_no_free_space(self):
+        self.leave_free(self.server, 300)
+        self.save(self.server, "film", 100)
+        content = read(self.on(self.server, "film"))
+        time.sleep(2)  # tidy: allow sleep, the history leaves out short-lived files
+        os.unlink(self.on(self.server, "film"))
+        wait_until(lambda: self.free_mib(self.server) > 120, 15, "df shows the space")
+        with open(max(glob.glob(self.on(self.server, ".kinfs/versions/film/*")), key=os.path.getsize), "rb") as file:
+            wait_until(lambda: self.free_mib(self.server) < 60, 3, "df leaves the film out")
+            self.assertTrue(file.read() == content)
 
     def test_a_program_that_overwrites_many_files_is_stopped_before_it_truncates(self):
         names = [f"photo{number}" for number in range(40)]
@@ -144,13 +166,14 @@ class Wishes(SmallDisks):
         wait_until(lambda: self.server.run("mv", SHARED + "/new", f"{SHARED}/{name}").returncode == 0, 10, "the save")
 
 
-class OnBtrfs(SmallDisks):
+class OnBtrfs(SmallDisks, Shortly):
     KIND = "btrfs"
 
     def blocks_mib(self, host):
         return host.status()["disk"]["block_bytes"] // MIB
 
     def test_removed_photos_free_their_space(self):
+        self.keep_for_seconds()
         for host in self.hosts.all:
             host.must("kinfs", "history", "--days", "0")
         self.laptop.must("kinfs", "pause")

@@ -9,16 +9,16 @@ from joining import ATTENTION, DONE, UNREACHABLE, Joining
 from lab import read, wait_until, write
 
 MIB = 1 << 20
+SOON = "reclaim_after_s = 10"
 
 
 class Shortly(Joining):
-    def keep_for_seconds(self, seconds=10):
+    def keep_for_seconds(self):
         """Shortens the time for which unused blocks are kept."""
-        soon = f"reclaim_after_s = {seconds}"
         for host in self.hosts.all:
             config = host.path("/etc/kinfs/kinfs.toml")
-            text = read(config).decode().replace("[cluster]\n", f"[cluster]\n{soon}\n")
-            self.assertIn(soon, text)
+            text = read(config).decode().replace("[cluster]\n", f"[cluster]\n{SOON}\n")
+            self.assertIn(SOON, text)
             write(config, text)
         for host in self.hosts.all:
             host.kill("kinfsd", "mount.kinfs")
@@ -143,7 +143,7 @@ class FullDisk(Shortly):
         write(self.on(one, "small"), "kept\n")
         names = self.fill()
         self.assertGreater(len(names), 10)
-        self.says(one.run("kinfs", "status"), ATTENTION, "full: remove files", "after 10 seconds",
+        self.says(one.run("kinfs", "status"), ATTENTION, "full: remove files", "close the programs",
                   "- host1 has a full disk")
         for name in names:
             os.unlink(self.on(one, name))

@@ -86,10 +86,11 @@ TEST_F(Commits, OnlyStoredTreesAreHeld) {
     REFUSED(fsync(), code);
     cluster.held.clear();
     later(61'000);
-    ASSERT_EQ(cluster.held.size(), 1U);
-    ASSERT_EQ(cluster.held[0].size(), 1U);
-    const auto& tree = cluster.held[0][0];
-    EXPECT_TRUE(cluster.blocks.contains({kVolumeHome, tree.file_id, 0, tree.root}));
+    ASSERT_FALSE(cluster.held.empty());
+    for (const auto& trees : cluster.held) {
+      ASSERT_EQ(trees.size(), 1U);
+      EXPECT_TRUE(cluster.blocks.contains({kVolumeHome, trees[0].file_id, 0, trees[0].root}));
+    }
   }
 }
 

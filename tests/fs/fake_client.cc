@@ -272,7 +272,11 @@ Task<Result<bool>> FakeClient::sync_blocks(BlockSet set) {
   co_return result;
 }
 
-Task<Result<std::uint32_t>> FakeClient::hold_trees(VolumeId, std::vector<BlockTree> trees) {
+Task<Result<std::uint32_t>> FakeClient::hold_trees(VolumeId, std::vector<BlockTree> trees, Hold why) {
+  if (why == Hold::kClosed) {
+    cluster_.closed.insert(cluster_.closed.end(), trees.begin(), trees.end());
+    co_return cluster_.hold_for_ms;
+  }
   Promise<Result<std::uint32_t>> answer;
   cluster_.post([this, answer, trees] { answer.set(cluster_.hold_trees(trees)); });
   auto result = co_await answer;

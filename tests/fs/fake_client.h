@@ -101,6 +101,7 @@ class FakeCluster {
   std::map<BlockKey, SharedBytes> blocks;
   std::uint32_t hold_for_ms = 0;               // what is said to whoever holds trees
   std::vector<std::vector<BlockTree>> held{};  // each time that somebody did
+  std::vector<BlockTree> closed{};             // see Hold::kClosed
   const std::map<RowKey, Row>& rows(std::size_t host) const { return replicas_.at(host).rows; }
   static constexpr std::uint64_t kFirstNode = 100;  // in the dots of host 0
   std::size_t hosts() const { return replicas_.size(); }
@@ -152,7 +153,7 @@ class FakeClient : public Client {
   Task<Result<Unit>> put_block(BlockKey key, SharedBytes bytes, PutOptions options) override;
   Task<Result<bool>> sync_blocks(BlockSet blocks) override;
   Task<Result<SharedBytes>> get_block(BlockKey key) override;
-  Task<Result<std::uint32_t>> hold_trees(VolumeId volume, std::vector<BlockTree> trees) override;
+  Task<Result<std::uint32_t>> hold_trees(VolumeId volume, std::vector<BlockTree> trees, Hold why) override;
   Task<Result<StoreUsage>> usage() override;
   Task<Result<Changes>> changes(std::uint64_t after, bool wants_lease) override;
   Task<Result<LockResult>> lock(Bytes partition_key, LockCall call) override;

@@ -114,6 +114,24 @@ TEST_F(Holding, WhatIsOpenIsHeldAlsoWithoutAName) {
   EXPECT_TRUE(cluster.held.empty());
 }
 
+TEST_F(Holding, TheDaemonHearsWithinSecondsThatAFileIsOpenAndThatItIsClosed) {
+  MUST(a.write("f", bytes_of(600'000)));
+  MUST(a.write("glanced at", bytes_of(600'000, 'b')));
+  later(kHoldMs);
+  cluster.held.clear();
+  EXPECT_EQ(b.read("glanced at").size(), 600'000U);
+  const auto file = b.open("f", kReading);
+  MUST(file);
+  for (int second = 0; second < 5; ++second) later(1000);
+  ASSERT_EQ(cluster.held.size(), 1U);
+  ASSERT_EQ(cluster.held[0].size(), 1U);
+  EXPECT_TRUE(cluster.closed.empty());
+  MUST(b.close(*file));
+  for (int second = 0; second < 5; ++second) later(1000);
+  ASSERT_EQ(cluster.closed.size(), 1U);
+  EXPECT_EQ(cluster.closed[0].file_id, cluster.held[0][0].file_id);
+}
+
 TEST_F(Holding, WhatIsWrittenToAFileWithoutANameIsHeld) {
   const auto file = a.create("temporary");
   MUST(file);

@@ -67,7 +67,7 @@ inline std::vector<Request> sample_requests() {
       ChangeMemberRequest{"host4", ChangeMemberRequest::Change::kShare, true, 3, "attic"},
       VolumesRequest{},
       VolumesRequest{VolumesRequest::Change::kSet, "notes", crdt::Type::kLww},
-      HoldTreesRequest{VolumeId{1}, {{"file", 2, sha256("root")}, {"", 0, Digest256{}}}},
+      HoldTreesRequest{VolumeId{1}, {{"file", 2, sha256("root")}, {"", 0, Digest256{}}}, Hold::kClosed, ClientId{9}},
       ChangesRequest{ClientId{7}, 1, true, true},
       FlushRequest{true},
       ChangesRequest{ClientId{7}, 1ull << 60},
@@ -141,16 +141,17 @@ inline std::vector<Body> sample_writes() {
 }
 
 inline std::vector<Body> sample_reclaiming() {
-  return {ListTrees{VolumeId{1}, "file-id-16-bytes", "after", 14'400'000},
-          ListTreesReply{{{{}, 2, sha256("root")}, {{}, 0, Digest256{}}}, "after"},
-          ListTreesReply{},
-          ListTrees{VolumeId{1}, "file-id-16-bytes", {}, 300'000, sample_block_set()},
-          ListTreesReply{{}, {}, {sha256("kept")}, 2},
-          ListNeeds{"after", 300'000, true, md5("rows")},
-          ListNeedsReply{.is_short = true},
-          ListNeedsReply{
-              {{VolumeId{1}, {"file", 2, sha256("root")}, NodeId{7}}}, md5("live"), "last", {{NodeId{8}, {5}, {6}}}},
-          Reclaim{sample_block_set()}};
+  return {
+      ListTrees{VolumeId{1}, "file-id-16-bytes", "after", 14'400'000},
+      ListTreesReply{{{{}, 2, sha256("root")}, {{}, 0, Digest256{}}}, "after"},
+      ListTreesReply{},
+      ListTrees{VolumeId{1}, "file-id-16-bytes", {}, 300'000, sample_block_set(), true},
+      ListTreesReply{{}, {}, {sha256("kept")}, 2, true},
+      ListNeeds{"after", 300'000, true, md5("rows"), true},
+      ListNeedsReply{.is_short = true},
+      ListNeedsReply{
+          {{VolumeId{1}, {"file", 2, sha256("root")}, NodeId{7}, true}}, md5("live"), "last", {{NodeId{8}, {5}, {6}}}},
+      Reclaim{sample_block_set()}};
 }
 
 inline void add_lease_and_carrier_samples(std::vector<Body>& bodies) {
@@ -345,7 +346,9 @@ struct Dump {
   std::string operator()(const SyncStoreReply& v) const { return v.run; }
   std::string operator()(const SyncBlocksRequest& v) const { return all(v.blocks); }
   std::string operator()(const BlocksSynced& v) const { return all(v.all); }
-  std::string operator()(const HoldTreesRequest& v) const { return all(v.volume, v.trees); }
+  std::string operator()(const HoldTreesRequest& v) const {
+    return all(v.volume, v.trees, static_cast<std::uint64_t>(v.why), static_cast<std::uint64_t>(v.client));
+  }
   std::string operator()(const TreesHeld& v) const { return all(v.for_ms); }
   std::string operator()(const ChangesRequest& v) const {
     return all(static_cast<std::uint64_t>(v.client), v.after, v.wants_lease, v.wants_queue);
@@ -411,13 +414,17 @@ struct Dump {
   }
   std::string operator()(const WriteRowsReply& v) const { return all(v.unseen, v.claimed, v.withheld); }
   std::string operator()(const Reap& v) const { return all(std::uint32_t{v.partition}, v.run, v.floor, v.items); }
-  std::string operator()(const ListTrees& v) const { return all(v.volume, v.file_id, v.after, v.for_ms, v.blocks); }
-  std::string operator()(const BlockTree& v) const { return all(v.file_id, std::uint32_t{v.level}, v.root); }
-  std::string operator()(const ListTreesReply& v) const { return all(v.trees, v.after, v.kept, v.past_trees); }
-  std::string operator()(const ListNeeds& v) const {
-    return all(v.after, v.for_ms, v.with_live, v.rows ? Bytes(bytes_view(*v.rows)) : Bytes());
+  std::string operator()(const ListTrees& v) const {
+    return all(v.volume, v.file_id, v.after, v.for_ms, v.blocks, v.is_urgent);
   }
-  std::string operator()(const Need& v) const { return all(v.volume, v.tree, v.member); }
+  std::string operator()(const BlockTree& v) const { return all(v.file_id, std::uint32_t{v.level}, v.root); }
+  std::string operator()(const ListTreesReply& v) const {
+    return all(v.trees, v.after, v.kept, v.past_trees, v.is_open);
+  }
+  std::string operator()(const ListNeeds& v) const {
+    return all(v.after, v.for_ms, v.with_live, v.rows ? Bytes(bytes_view(*v.rows)) : Bytes(), v.is_urgent);
+  }
+  std::string operator()(const Need& v) const { return all(v.volume, v.tree, v.member, v.has_ended); }
   std::string operator()(const ContactClocks& v) const { return all(v.node, v.listed, v.left); }
   std::string operator()(const ListNeedsReply& v) const {
     return all(v.needs, Bytes(bytes_view(v.live)), v.last, v.contacts, v.is_short);

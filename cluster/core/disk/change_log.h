@@ -49,7 +49,8 @@ class ChangeLog {
   RowClocks take_saved_clocks(std::uint16_t partition) { return std::exchange(saved_clocks_[partition], {}); }
   ChangedFiles& changed_files(Only<Reclaimer>) { return changed_files_; }
   void note_changed_file(const Bytes& file_id) { changed_files_.add(file_id); }
-  SpaceAccount& account(Only<Effects, Reclaimer>) { return account_; }
+  SpaceAccount& account(Only<Effects, Reclaimer, TreeRefs>) { return account_; }
+  const SpaceAccount& account() const { return account_; }
   /// The files whose references the next sweep looks at, by tree_ref_prefix().
   ChangedFiles& unswept_files(Only<Effects, TreeRefs>) { return unswept_files_; }
 

@@ -7,6 +7,7 @@
 // Does no I/O, and has no clock. Threading: none.
 #pragma once
 
+#include <algorithm>
 #include <cstdint>
 #include <map>
 #include <set>
@@ -54,6 +55,15 @@ class SpaceAccount {
     return counted != in_pass_.end() || !entry.empty();
   }
 
+  /// A version of this file has ended at that age of the node, or its last program has closed it. Once the file is
+  /// closed (upkeep/tree_refs.h), no version is on its way for the blocks that were put earlier.
+  void note_end(const Bytes& file_id, std::uint64_t age_ms) { ends_[file_id] = std::max(end_of(file_id), age_ms); }
+  /// Returns the latest such age; 0 if none is known.
+  std::uint64_t end_of(const Bytes& file_id) const { return ends_.contains(file_id) ? ends_.at(file_id) : 0; }
+  void forget_ends(std::uint64_t before_age_ms) {
+    std::erase_if(ends_, [&](const auto& one) { return one.second < before_age_ms; });
+  }
+
   /// Leaves the coming bytes out, and takes no time.
   const Yield& ready() const { return sum_; }
   Yield sum(std::int64_t now_ms) const {
@@ -86,6 +96,7 @@ class SpaceAccount {
   std::map<Bytes, Yield> ready_, in_pass_;  // by file id
   Yield sum_;                               // of `ready_`
   std::map<Bytes, Coming> coming_;
+  std::map<Bytes, std::uint64_t> ends_;
   std::uint64_t doubted_ = 0, doubted_in_pass_ = 0;  // wait for the next pass, and for the present one
 };
 

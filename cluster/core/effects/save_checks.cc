@@ -51,7 +51,9 @@ Result<void> check_erased_blocks(const Run& run, const Ring& ring, const OwnDisk
   for (const auto& key : keys) {
     const auto partition = partition_of(key.volume, block_partition_key(key));
     if (ring.roams() || !ring.placement.owns(run.config.self, partition)) continue;
-    if (const auto put_at = disk.put_at(key); put_at == 0 || put_at + run.config.reclaim_after_ms > disk.age_ms())
+    const auto put_at = disk.put_at(key);
+    const bool is_young = put_at + run.config.reclaim_after_ms > disk.age_ms();
+    if (put_at == 0 || (is_young && put_at > disk.changes.account().end_of(key.file_id)))
       return broken("erase block", bytes_view(key.hash), "it was put lately, and its version may be on its way");
     if (key.span != 0) continue;  // roots lie in the first span
     if (auto prefix = tree_ref_prefix(key.volume, key.file_id); prefix != file) {

@@ -5,7 +5,8 @@
 //  2. No version comes back: one that the stored row has seen, and does not have, is not in the new row.
 //  3. A row that cannot be read is replaced or erased only if it is damaged. Any other error may pass.
 //  4. A keeper erases a row only if that holds nothing but the fact of a removal (upkeep/reaper.h).
-//  5. An owner erases a block only if it was put reclaim_after_ms ago or earlier (upkeep/reclaimer.h).
+//  5. An owner erases a block only if it was put reclaim_after_ms ago or earlier, or before the end of a version of
+//     its file (upkeep/reclaimer.h).
 //  6. An owner does not erase the root of a tree that a row here names. To look further down would read blocks.
 // The first two hold for the merge of any two states, so no message and no stored row can break them. The store checks
 // that each row is well-formed (check_batch).

@@ -154,8 +154,8 @@ Task<Result<BlockPart>> RequestClient::get_range(BlockKey key, BlockRange range)
   co_return BlockPart{std::move(found->bytes), found->is_range};
 }
 
-Task<Result<std::uint32_t>> RequestClient::hold_trees(VolumeId volume, std::vector<BlockTree> trees) {
-  Request request = HoldTreesRequest{volume, std::move(trees)};
+Task<Result<std::uint32_t>> RequestClient::hold_trees(VolumeId volume, std::vector<BlockTree> trees, Hold why) {
+  Request request = HoldTreesRequest{volume, std::move(trees), why, id_};
   auto held = part_of<TreesHeld>(co_await ask(std::move(request)));
   if (!held) co_return pass(std::move(held));
   co_return held->for_ms;

@@ -37,7 +37,7 @@ class RequestClient : public Client {
   Task<Result<bool>> sync_blocks(BlockSet blocks) override;
   Task<Result<SharedBytes>> get_block(BlockKey key) override;
   Task<Result<BlockPart>> get_range(BlockKey key, BlockRange range) override;
-  Task<Result<std::uint32_t>> hold_trees(VolumeId volume, std::vector<BlockTree> trees) override;
+  Task<Result<std::uint32_t>> hold_trees(VolumeId volume, std::vector<BlockTree> trees, Hold why) override;
   Task<Result<StoreUsage>> usage() override;
   void note_uses(const Bytes& notes) override;
   Task<Result<Changes>> changes(std::uint64_t after, bool wants_lease) override;

@@ -48,6 +48,7 @@ void Inventory::tick() {
     }
     member.walk = Walk{.began_at = disk_.age_ms() + 1, .stamp = *stamp};  // after all marks of that sweep
     member.walk->question.for_ms = run_.config.reclaim_after_ms;
+    member.walk->question.is_urgent = refs_.is_counting();
     ask(node, *member.walk);
   }
 }
@@ -141,12 +142,13 @@ void Inventory::finish(NodeId node, Member& member) {
   member.next_ms += std::min<std::int64_t>(kRestPerNeedMs * walk.needs, run_.config.reclaim_after_ms);
   Batch batch;
   for (auto& ref : walk.kept) {
-    const bool is_named = ref.named_by == node && walk.named.erase({ref.row.volume, ref.tree, ref.kept_for}) != 0;
+    const bool is_named =
+        ref.named_by == node && walk.named.erase({ref.row.volume, ref.tree, ref.kept_for, ref.has_ended}) != 0;
     if (!is_named) batch.drop_refs.push_back(std::move(ref));
   }
   for (const auto& need : walk.named) {
     batch.put_refs.push_back(
-        {need.tree, {need.volume, {}, {}}, Bytes(kMemberHolder), disk_.age_ms(), 0, node, need.member});
+        {need.tree, {need.volume, {}, {}}, Bytes(kMemberHolder), disk_.age_ms(), 0, node, need.member, need.has_ended});
   }
   refs_.listed(node, /*has_changed=*/!batch.empty());
   contacts_.listed(node, walk.began_at, walk.clock, walk.contacts, std::move(batch));
@@ -169,6 +171,7 @@ void Inventory::list_needs(const Message& message, const ListNeeds& question) {
   if (question.for_ms != run_.config.reclaim_after_ms) {
     return answer(Refusal{Error{Errc::kRefused, "references are kept for another time here"}});
   }
+  if (question.is_urgent) refs_.hurry();
   if (refs_.may_have_slept_in_a_write()) return answer(Refusal{Error{Errc::kBusy, "this host has just woken"}});
   const bool has_same_rows =
       question.rows && (question.rows == sum_of_files(disk_.store) || run_.bug(PlantedBug::kShortenInventory));
@@ -179,6 +182,10 @@ void Inventory::list_needs(const Message& message, const ListNeeds& question) {
   std::size_t listed = 0;
   const auto& layout = ring_.placement.head();
   const bool tells_of_others = !layout.is_large() || !layout.roams(message.from);
+  std::set<Bytes> open_files;
+  for (const auto& ref : page->refs) {
+    if (is_held_by_client(ref)) open_files.insert(ref.tree.file_id);
+  }
   for (const auto& ref : page->refs) {
     if (reply.needs.size() >= kMostNeeds / 2) break;
     ++listed;
@@ -188,8 +195,10 @@ void Inventory::list_needs(const Message& message, const ListNeeds& question) {
       continue;
     }
     for (const auto member : needers_of(ref)) {
-      if (member == run_.config.self || (tells_of_others && member != message.from))
-        reply.needs.push_back({ref.row.volume, ref.tree, member});
+      const bool is_own = member == run_.config.self;
+      const bool is_open = is_own ? open_files.contains(ref.tree.file_id) : is_named_as_open(ref);
+      if (is_own || (tells_of_others && member != message.from))
+        reply.needs.push_back({ref.row.volume, ref.tree, member, !is_open});
     }
   }
   if (!page->complete || listed < page->refs.size()) reply.last = tree_ref_key(page->refs.at(listed - 1));

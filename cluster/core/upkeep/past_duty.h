@@ -18,6 +18,7 @@ struct PastDuty {
   std::optional<std::uint64_t> kept_from;
   std::set<std::uint64_t> kept;
   bool is_large = false;              // beside the free space, so all of the history should be in the account
+  bool wants_count = false;           // much was removed just now, and df is to show that soon
   std::uint64_t protected_bytes = 0;  // of the history; they give way to no write
   /// Set while a write waits for space. The node keeps its account up to date, and erases so many spare bytes.
   std::optional<std::uint64_t> lacking_bytes;

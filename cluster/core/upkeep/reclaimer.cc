@@ -20,6 +20,7 @@ constexpr std::size_t kMostBlocksOfWork = 128 << 10;  // 10 MiB
 constexpr std::size_t kMostUpperNodeBytes = 16 << 20;
 constexpr std::int64_t kHurriedPauseMs = 250;
 constexpr std::int64_t kPauseForWriteMs = 100;  // the history measures the disk meanwhile
+constexpr std::int64_t kPauseForCountMs = 1000;
 constexpr std::int64_t kPassesPerTime = 2;
 constexpr std::int64_t kMostPauseTimes = 4;  // between two looks at unsettled files
 constexpr std::int64_t kRestPerPass = 3;     // times as long as the pass
@@ -125,7 +126,7 @@ void Reclaimer::tick() {
     unsettled_ms_ = unsettled_pause_ms_ = 0;
   }
   if (next_ms_ == 0) next_ms_ = run_.now.mono_ms + after_ms / kFirstPassIn;
-  if (!std::exchange(was_write_waiting_, is_write_waiting()) && is_write_waiting()) next_ms_ = run_.now.mono_ms;
+  if (!std::exchange(was_counting_, is_counting()) && is_counting()) next_ms_ = run_.now.mono_ms;
   if (work_ && !may_go_on()) give_up();
   go_on();
   if (files_ && may_go_on()) run_.tick_soon();
@@ -141,7 +142,7 @@ void Reclaimer::go_on() {
   for (steps_ = kStepsPerRound; steps_ > 0 && !syncs_ && shedding_.idle();) {
     if (!work_ && (!may_go_on() || !next_work())) return;
     if (!work_) continue;
-    if (work_->unmet.empty()) {
+    if (work_->unmet.empty() && (work_->asked || work_->lists.empty())) {
       // All of them are needed. A reference here says when that ends, and one on another host does not.
       if (work_->asked) unsettled_.insert(work_->of.file_id);
       shed();
@@ -211,14 +212,15 @@ void Reclaimer::go_on_after(const Bytes& last) {
 bool Reclaimer::is_pass_due() {
   // The account is not stored. Most hosts have so much free space that a history which is left out does not matter.
   if (!has_counted_all_ && shedding_.duty().is_large) changed_files_.add_all();
-  if (!is_write_waiting()) {
+  if (!is_write_waiting()) past_files_.reset();
+  if (!is_counting()) {
     awaited_sweeps_.reset();
-    past_files_.reset();
     return !changed_files_.empty() || (!unsettled_.empty() && run_.now.mono_ms >= unsettled_ms_);
   }
   if (!awaited_sweeps_) {
     awaited_sweeps_ = refs_.sweeps() + 1;
     refs_.sweep_for_count();
+    began_ms_ = run_.now.mono_ms;  // the rest after the pass makes up for the sweep too
   }
   return refs_.sweeps() >= *awaited_sweeps_;
 }
@@ -239,7 +241,7 @@ bool Reclaimer::begin_pass() {
   files_ = changed_files_.take();
   has_counted_all_ |= files_->is_all();
   if (files_->empty()) partition_ = kPartitions;
-  began_ms_ = run_.now.mono_ms;
+  if (!is_counting()) began_ms_ = run_.now.mono_ms;
   return true;
 }
 
@@ -255,6 +257,7 @@ void Reclaimer::end_pass() {
   const auto rest_ms = std::min((run_.now.mono_ms - began_ms_) * kRestPerPass, after_ms);
   next_ms_ = run_.now.mono_ms + std::max({std::int64_t{1}, after_ms / kPassesPerTime, rest_ms});
   if (run_.now.mono_ms < hurries_until_ms_) next_ms_ = unsettled_ms_ = run_.now.mono_ms + kHurriedPauseMs;
+  if (is_counting()) next_ms_ = std::min(next_ms_, run_.now.mono_ms + std::max(kPauseForCountMs, rest_ms));
   if (!is_write_waiting()) return;
   next_ms_ = run_.now.mono_ms + std::clamp(run_.now.mono_ms - began_ms_, kPauseForWriteMs, kHurriedPauseMs * 4);
   past_files_ = std::make_shared<const std::set<Bytes>>(account_.files_with(&Yield::past_bytes));
@@ -270,7 +273,7 @@ void Reclaimer::take(const std::vector<Item>& items) {
     if (!key || item.put_at == 0 || !files_->contains(key->file_id)) continue;
     if (!is_old(item.put_at)) {
       changed_files_.add(key->file_id);
-      if (!is_write_waiting()) continue;
+      if (!is_short() && item.put_at > account_.end_of(key->file_id)) continue;
     }
     if (!fits_last_work(*key)) queue_.push_back({.of = {key->volume, std::move(key->file_id), key->span, {}}});
     queue_.back().unmet.emplace(key->hash, Block{item.bytes, item.put_at});
@@ -286,13 +289,17 @@ void Reclaimer::begin(Work work) {
   work_->yields = yielding_.contains(work_->of.file_id);
   // This host's own references are enough for most files that exist.
   std::vector<TreeRef> unused;
-  bool has_version = false;
+  const auto ended_at = account_.end_of(work_->of.file_id);
+  bool has_version = false, is_closed = ended_at == 0 || ended_at + refs_.closed_after_ms() <= disk_.age_ms();
   for (Bytes after;;) {
     const auto page =
         disk_.store.tree_refs(tree_ref_prefix(work_->of.volume, work_->of.file_id), after, kRefsPerAnswer);
     if (!page) return give_up();
     for (const auto& ref : page->refs) {
+      if (work_->yields) work_->known.push_back(ref);
       has_version |= ref.holder.empty() || is_of_past(ref);
+      work_->has_live |= ref.holder.empty() && ref.unused_since == 0;
+      is_closed &= !refs_.is_open(ref) && !is_named_as_open(ref);
       const bool may_go = ref.unused_since == 0 && shedding_.is_beyond_room(ref);
       if (may_go && !work_->sheds) unsettled_.insert(work_->of.file_id);  // another owner may get more room
       if (ref.unused_since != 0) {
@@ -300,47 +307,78 @@ void Reclaimer::begin(Work work) {
       } else if (may_go && work_->sheds) {
         work_->last_trees.emplace_back(ref.tree, Claim::kPast);
       } else {
-        add(ref.tree, claim_of(ref, /*is_for_own_disk=*/true));
+        add(ref.tree, is_of_past(ref) ? Claim::kPast : Claim::kLive);
       }
     }
     if (page->complete) break;
     after = tree_ref_key(page->refs.back());
   }
-  add_unused(std::move(unused), has_version);
+  // The end is forgotten once the blocks are old, but these may still stay for the laptop that has sent them.
+  const auto old_until = disk_.age_ms() - std::min<std::uint64_t>(disk_.age_ms(), run_.config.reclaim_after_ms);
+  if (is_closed) work_->released_until = std::max(ended_at, has_version || work_->yields ? old_until : 0);
+  add_unused(std::move(unused), is_closed);
   std::ranges::stable_sort(work_->paths, {}, &Path::claim);
-  if (work_->paths.empty() || work_->paths.back().claim == Claim::kLive)
-    std::erase_if(work_->unmet, [this](const auto& one) { return !is_old(one.second.put_at); });
+  if (is_closed && !has_version && is_short() && ask_for_end()) return;
+  if (!work_->paths.empty() && work_->paths.back().claim != Claim::kLive) return;
+  std::erase_if(work_->unmet,
+                [this](const auto& one) { return !is_old(one.second.put_at) && !is_released(one.second.put_at); });
+}
+
+/// A laptop also sends the files that it has made and removed while it was away, for its history. No row tells of
+/// these, so their senders are asked. Returns false if there are none.
+bool Reclaimer::ask_for_end() {
+  std::set<NodeId> senders;
+  for (const auto& [hash, block] : work_->unmet) {
+    if (!is_old(block.put_at) && !is_released(block.put_at))
+      std::ranges::copy(contacts_.senders_of(block.put_at), std::inserter(senders, senders.end()));
+  }
+  std::erase_if(senders, [this](NodeId node) { return !ring_.peers.healthy(node); });
+  const auto answered = [this](const Response<ListTreesReply>& got) {
+    if (got && got->past_trees != 0 && got->past_trees == got->trees.size() && got->after.empty() && !got->is_open)
+      account_.note_end(work_->of.file_id, disk_.age_ms());
+    go_on();
+  };
+  const ListTrees list{work_->of.volume, work_->of.file_id, {}, run_.config.reclaim_after_ms, {}, is_counting()};
+  for (const auto node : senders) net_.calls.ask(work_->lists, node, list, {}, answered);
+  return !senders.empty();
+}
+
+/// A laptop that has left in the middle of sending a save will not send its first blocks again. So these are given up
+/// only with the whole file.
+bool Reclaimer::is_released(std::uint64_t put_at) const {
+  const auto can_do_without = [this](NodeId node) {
+    return ring_.peers.healthy(node) || (ring_.placement.head().roams(node) && !work_->has_live);
+  };
+  return put_at != 0 && put_at <= work_->released_until &&
+         std::ranges::all_of(contacts_.senders_of(put_at), can_do_without);
 }
 
 /// No host relies on the blocks of a roaming one, so on its own disk these give way whoever is away.
-Reclaimer::Claim Reclaimer::claim_of(const TreeRef& ref, bool is_for_own_disk) const {
+Reclaimer::Claim Reclaimer::claim_of(const TreeRef& ref, bool is_closed, bool is_for_own_disk) const {
   if (ref.unused_since == 0) return is_of_past(ref) ? Claim::kPast : Claim::kLive;
-  if (run_.bug(PlantedBug::kYieldOpenFiles)) return Claim::kSpare;
+  if (is_named_as_open(ref)) return ring_.peers.healthy(ref.kept_for) ? Claim::kEnding : Claim::kHeld;
   const auto can_do_without = [&](NodeId node) {
-    // A member names for itself only what it works on.
-    if (node == ref.named_by) return false;
     return ring_.peers.healthy(node) || ring_.placement.head().roams(node) || (is_for_own_disk && ring_.roams());
   };
-  const bool is_named_by_present =
-      ref.named_by == ref.kept_for && ref.kept_for != NodeId{} && ring_.peers.healthy(ref.kept_for);
-  if (is_named_by_present) return Claim::kEnding;
   if (!std::ranges::all_of(contacts_.keepers_of(ref), can_do_without)) return Claim::kHeld;
-  return refs_.has_ended(ref) ? Claim::kSpare : Claim::kEnding;
+  return is_closed || refs_.has_ended(ref) ? Claim::kSpare : Claim::kEnding;
 }
 
 /// Members that are away come last: only the blocks that nothing else needs count as kept for them.
-void Reclaimer::add_unused(std::vector<TreeRef> refs, bool has_version) {
+void Reclaimer::add_unused(std::vector<TreeRef> refs, bool is_closed) {
   std::map<BlockTree, std::set<NodeId>> kept;
-  Batch batch;
+  // A program may keep a removed file open for weeks, so a write waits for it only just after the removal.
+  const auto is_open = [](const TreeRef& ref) { return is_held_by_client(ref) || is_named_as_open(ref); };
+  const auto awaited_until = account_.end_of(work_->of.file_id) + std::uint64_t{3} * refs_.closed_after_ms();
+  const bool stays_open = std::ranges::any_of(refs, is_open) && awaited_until < disk_.age_ms() &&
+                          std::ranges::count(work_->paths, Claim::kLive, &Path::claim) == 0;
   for (auto& ref : refs) {
-    const auto claim = claim_of(ref, /*is_for_own_disk=*/true);
+    const auto claim = claim_of(ref, is_closed, /*is_for_own_disk=*/true);
     if (claim == Claim::kSpare && work_->yields) {
-      batch.drop_refs.push_back(std::move(ref));
+      work_->spare.push_back(std::move(ref));
       continue;
     }
-    // An open file that has never had a name does not end by itself.
-    const bool is_nameless = !has_version && ref.holder != kMemberHolder;
-    if (claim != Claim::kSpare) add(ref.tree, is_nameless ? Claim::kHeld : claim, {}, /*only_marks=*/true);
+    if (claim != Claim::kSpare) add(ref.tree, stays_open ? Claim::kHeld : claim, {}, /*only_marks=*/true);
     if (claim == Claim::kSpare) kept.try_emplace(ref.tree);
     for (const auto node : contacts_.keepers_of(ref)) {
       if (ring_.peers.healthy(node)) continue;
@@ -353,7 +391,6 @@ void Reclaimer::add_unused(std::vector<TreeRef> refs, bool has_version) {
       if (members.empty() != is_for_members) add(tree, Claim::kSpare, {members.begin(), members.end()});
     }
   }
-  if (!batch.empty()) effects_.save(run_.new_id(), std::move(batch));
 }
 
 void Reclaimer::give_up() {
@@ -381,12 +418,16 @@ void Reclaimer::meet(const Digest256& hash, const Path& path) {
   work_->unmet.erase(it);
 }
 
-/// Only old blocks to which no tree of this host leads are left after this.
+/// Only blocks to which no tree of this host leads are left after this: old ones, and released ones that yield.
 void Reclaimer::keep_marked() {
   std::erase_if(work_->unmet, [this](const auto& one) {
     const auto& [hash, block] = one;
-    if (block.mark) count(hash, block, *block.mark);
-    return block.mark || !is_old(block.put_at);
+    const bool may_yield = is_recent(block.put_at) && is_released(block.put_at);
+    if (block.mark || (may_yield && !work_->yields)) count(hash, block, block.mark.value_or(Claim::kSpare));
+    if (!block.mark && may_yield && !work_->yields && is_old(block.put_at)) {
+      for (const auto node : contacts_.senders_of(block.put_at)) kept_in_pass_[work_->of.file_id][node] += block.bytes;
+    }
+    return block.mark || (may_yield ? !work_->yields : !is_old(block.put_at));
   });
 }
 
@@ -395,10 +436,12 @@ void Reclaimer::count(const Digest256& hash, const Block& block, Claim claim) {
   if (claim == Claim::kLive) return work_->live.push_back(hash);
   if (claim == Claim::kHeld || block.mark == Claim::kHeld || (claim == Claim::kPast && ring_.roams())) return;
   const auto senders = contacts_.senders_of(block.put_at);
-  const bool is_coming = claim == Claim::kEnding || block.mark || !is_old(block.put_at) || !senders.empty();
+  const bool is_coming =
+      claim == Claim::kEnding || block.mark || (is_recent(block.put_at) && !is_released(block.put_at));
   if (!senders.empty()) unsettled_.insert(work_->of.file_id);
   if (is_coming && !is_write_waiting()) return;
-  if (!std::ranges::all_of(senders, [this](NodeId node) { return ring_.peers.healthy(node); })) return;
+  const auto is_present = [this](NodeId node) { return ring_.peers.healthy(node); };
+  if (!is_released(block.put_at) && !std::ranges::all_of(senders, is_present)) return;
   if (!frees_its_bytes(hash)) return;
   auto& yield = account_.count(work_->of.file_id);
   (is_coming ? yield.coming_bytes : claim == Claim::kPast ? yield.past_bytes : yield.spare_bytes) += block.bytes;
@@ -426,8 +469,9 @@ void Reclaimer::ask_all() {
   if (work_->unmet.empty()) return;
   work_->asked.emplace();
   for (const auto& hash : unmet_blocks().hashes) {
-    const auto senders = contacts_.senders_of(disk_.put_at(work_->of.key(hash)));
-    if (!senders.empty()) meet(hash, {.kept_for = senders, .claim = Claim::kEnding});
+    const auto put_at = disk_.put_at(work_->of.key(hash));
+    const auto senders = contacts_.senders_of(put_at);
+    if (!senders.empty() && !is_released(put_at)) meet(hash, {.kept_for = senders, .claim = Claim::kEnding});
   }
   for (const auto node : ring_.placement.hosts()) {
     if (node == run_.config.self || !ring_.peers.healthy(node) || work_->unmet.empty()) continue;
@@ -439,6 +483,7 @@ void Reclaimer::ask_all() {
 
 void Reclaimer::ask_for_trees(NodeId node, Bytes after, const std::optional<Digest256>& from) {
   ListTrees list{work_->of.volume, work_->of.file_id, std::move(after), run_.config.reclaim_after_ms};
+  list.is_urgent = is_counting();
   std::optional<Digest256> next;
   if (from) list.blocks = unmet_blocks(*from, kMaxBlocksOfSet + 1);
   if (list.blocks.hashes.size() > kMaxBlocksOfSet) {
@@ -459,7 +504,16 @@ void Reclaimer::listed(const std::optional<Digest256>& from, const Response<List
     if (i >= got->past_trees) add(tree, Claim::kEnding);
     if (i < got->past_trees && !work_->yields) work_->last_trees.emplace_back(tree, Claim::kSpare);
   }
-  for (const auto& hash : got->kept) meet(hash, {.claim = Claim::kEnding});
+  if (got->is_open) work_->released_until = 0;
+  // The other host keeps these itself, so this one may do without its copies of a closed file.
+  for (const auto& hash : got->kept) {
+    const auto block = work_->unmet.find(hash);
+    const bool may_yield = block != work_->unmet.end() && is_released(block->second.put_at);
+    if (!may_yield || !work_->yields) meet(hash, {.claim = may_yield ? Claim::kSpare : Claim::kEnding});
+  }
+  for (const auto& hash : got->is_open ? unmet_blocks().hashes : std::vector<Digest256>()) {
+    if (is_recent(work_->unmet.at(hash).put_at)) meet(hash, {.claim = Claim::kEnding});
+  }
   const auto beyond_all = tree_ref_prefix(work_->of.volume, work_->of.file_id).append(sizeof(Digest128), '\xff');
   if (!got->after.empty() || from) ask_for_trees(got.from, got->after.empty() ? beyond_all : got->after, from);
   go_on();
@@ -532,15 +586,26 @@ void Reclaimer::shed() {
 
 // --- Nobody ---
 
+/// A restore may hold a tree again without a put of its blocks. Nothing but this look protects it from a yield.
+bool Reclaimer::has_new_refs() const {
+  const auto now = disk_.store.tree_refs(tree_ref_prefix(work_->of.volume, work_->of.file_id), {}, SIZE_MAX);
+  auto known = work_->known.begin();
+  return !now || std::ranges::any_of(now->refs, [&](const TreeRef& ref) {
+    known = std::find(known, work_->known.end(), ref);
+    return known == work_->known.end();
+  });
+}
+
 /// Erases one set of the unmet blocks.
 void Reclaimer::finish() {
   // A block that was put again since the references were read must still be young when its turn comes.
   const bool is_late = run_.now.mono_ms - work_->began_ms > run_.config.reclaim_after_ms / 2;
   if (std::exchange(work_->has_erased, true) && is_late) return give_up();
+  if (work_->yields && has_new_refs()) return give_up();
+  effects_.save(run_.new_id(), {.drop_refs = std::exchange(work_->spare, {})});
   const auto set = unmet_blocks({}, kMaxBlocksOfSet);
   const auto asked = work_->yields ? std::vector<NodeId>() : *work_->asked;
   for (const auto& hash : set.hashes) work_->unmet.erase(hash);
-  if (work_->unmet.empty()) give_up();  // the next pass looks at the blocks that are left
   steps_ -= std::min(steps_, 1 + set.hashes.size() / kBlocksPerStep);
   const auto partition = partition_of(set.volume, block_partition_key(set.key({})));
   for (const auto keeper : ring_.placement.keepers(ItemKind::kBlock, partition)) {
@@ -548,15 +613,16 @@ void Reclaimer::finish() {
     const auto id = run_.new_id();
     net_.send(id, keeper, id, run_.config.request_timeout_ms, Reclaim{set});
   }
-  erase(set);
+  erase(set, /*takes_released=*/work_->yields);
+  if (work_->unmet.empty()) give_up();  // the next pass looks at the blocks that are left
 }
 
-void Reclaimer::erase(const BlockSet& set) {
+void Reclaimer::erase(const BlockSet& set, bool takes_released) {
   Batch batch;
   for (const auto& hash : set.hashes) {
     auto key = set.key(hash);
     const auto put_at = disk_.put_at(key);
-    if (is_old(put_at) && contacts_.senders_of(put_at).empty()) batch.erase_blocks.push_back(std::move(key));
+    if (!is_recent(put_at) || (takes_released && is_released(put_at))) batch.erase_blocks.push_back(std::move(key));
   }
   if (batch.empty()) return;
   run_.count(&Counters::blocks_reclaimed, batch.erase_blocks.size());
@@ -584,8 +650,12 @@ void Reclaimer::list_trees(const Message& message, const ListTrees& of) {
   if (!page) return answer(Refusal{page.error()});
   ListTreesReply reply;
   if (!page->complete) reply.after = tree_ref_key(page->refs.back());
-  const auto gives_way = [this](const TreeRef& ref) {
-    return is_of_past(ref) || claim_of(ref, /*is_for_own_disk=*/false) == Claim::kSpare;
+  if (of.is_urgent) refs_.hurry();
+  const bool is_paged = !of.after.empty() || !page->complete;
+  reply.is_open = std::ranges::any_of(page->refs, std::bind_front(&TreeRefs::is_open, &refs_));
+  const auto gives_way = [&](const TreeRef& ref) {
+    if (is_of_past(ref) || (ref.kept_for == message.from && ref.named_by == message.from)) return true;
+    return claim_of(ref, !reply.is_open && !is_paged, /*is_for_own_disk=*/false) == Claim::kSpare;
   };
   reply.past_trees = page->refs.size() - std::ranges::stable_partition(page->refs, gives_way).size();
   for (const auto& ref : page->refs) reply.trees.push_back({{}, ref.tree.level, ref.tree.root});
@@ -605,7 +675,7 @@ void Reclaimer::reclaim(const Message& message, const Reclaim& what) {
       contacts_.are_kept() ? ring_.placement.owns(message.from, partition) : owners.front() == message.from;
   const bool knows = (!history.changing() || contacts_.are_kept()) && history.head().id == message.layout &&
                      !refs_.has_just_woken() && ring_.keeps(ItemKind::kBlock, partition) && is_first;
-  if (knows && !keeps_all_for_clone() && disk_.has_compared_with_all()) erase(what.blocks);
+  if (knows && !keeps_all_for_clone() && disk_.has_compared_with_all()) erase(what.blocks, /*takes_released=*/false);
 }
 
 }  // namespace kinfs::cluster

@@ -23,6 +23,10 @@
 // and passes over the trees that other hosts keep only for these or for their histories. It erases its own copies
 // alone. A laptop that has edited or moved such a file, and has only a part of it, returns with an incomplete file.
 //
+// A file that is closed on all hosts in reach (tree_refs.h) yields without waiting for reclaim_after_ms. So do its
+// *released* blocks: those that were put before its last version ended, and that no absent member may have sent. For
+// a removed file an absent laptop does not count.
+//
 // A host that keeps no record of contacts yet cannot tell what an absent member needs. Passes then run only while all
 // members are in reach, and only on the first owner and on hosts that are short of room. Such a host compares no blocks
 // (room.h), so the first owner may never learn of its blocks.
@@ -106,7 +110,7 @@ class Reclaimer : Uses<Run, const Ring, OwnDisk, Effects, Network> {
     std::optional<Claim> mark = {};  // the first one that has marked it
   };
   /// Old blocks of one file and one span. It takes all of them, up to a limit, so that each tree is followed once.
-  /// While a write waits it has the young ones too, but only to count them.
+  /// It has the young ones too if it counts them, or if they may be released.
   struct Work {
     BlockSet of;                // without hashes
     std::map<Digest256, Block> unmet;  // blocks to which no tree has led yet
@@ -121,7 +125,9 @@ class Reclaimer : Uses<Run, const Ring, OwnDisk, Effects, Network> {
     std::vector<NodeId> left;                  // owners to ask for that node next
     bool has_erased = false;
     bool sheds = false;
-    bool yields = false;
+    bool yields = false, has_live = false;  // the latter: a version here has the file
+    std::vector<TreeRef> known, spare;  // if it yields: all references at the beginning, and those that are to go
+    std::uint64_t released_until = 0;   // the age up to which blocks may be released; 0 if the file is not closed
     std::vector<std::pair<BlockTree, Claim>> last_trees;  // beyond the room of the history, or spare on another host
     BlockSet to_shed;                    // the blocks that were unmet before those
   };
@@ -139,14 +145,20 @@ class Reclaimer : Uses<Run, const Ring, OwnDisk, Effects, Network> {
   bool next_work();
   void go_on_after(const Bytes& last);
   bool is_write_waiting() const { return shedding_.duty().lacking_bytes.has_value(); }
+  bool is_counting() const { return is_write_waiting() || shedding_.duty().wants_count; }
+  bool is_short() const { return is_counting() || shedding_.duty().is_tight; }
   bool is_pass_due();
   bool begin_pass();
   void end_pass();
   bool fits_last_work(const BlockKey& key) const;
   void take(const std::vector<Item>& items);
   void begin(Work work);
-  Claim claim_of(const TreeRef& ref, bool is_for_own_disk) const;
-  void add_unused(std::vector<TreeRef> refs, bool has_version);
+  Claim claim_of(const TreeRef& ref, bool is_closed, bool is_for_own_disk) const;
+  void add_unused(std::vector<TreeRef> refs, bool is_closed);
+  bool ask_for_end();
+  /// Whether a version may be on its way for a block that was put then, if its file is not known to be closed.
+  bool is_recent(std::uint64_t put_at) const { return !is_old(put_at) || !contacts_.senders_of(put_at).empty(); }
+  bool is_released(std::uint64_t put_at) const;
   void add(const BlockTree& tree, Claim claim, std::vector<NodeId> kept_for = {}, bool only_marks = false);
   void meet(const Digest256& hash, const Path& path);
   void count(const Digest256& hash, const Block& block, Claim claim);
@@ -162,9 +174,10 @@ class Reclaimer : Uses<Run, const Ring, OwnDisk, Effects, Network> {
   void follow(const SharedBytes& node);
   void fetch_next();
   void give_up();
+  bool has_new_refs() const;
   void finish();
   void shed();
-  void erase(const BlockSet& set);
+  void erase(const BlockSet& set, bool takes_released);
 
   const Contacts& contacts_;
   TreeRefs& refs_;
@@ -172,8 +185,8 @@ class Reclaimer : Uses<Run, const Ring, OwnDisk, Effects, Network> {
   ChangedFiles& changed_files_ = disk_.changes.changed_files(this);
   SpaceAccount& account_ = disk_.changes.account(this);
   std::uint64_t passes_ = 0;
-  bool has_counted_all_ = false, was_write_waiting_ = false;
-  std::optional<std::uint64_t> awaited_sweeps_;        // by the next pass, while a write waits
+  bool has_counted_all_ = false, was_counting_ = false;
+  std::optional<std::uint64_t> awaited_sweeps_;        // by the next pass, while is_counting()
   std::set<Bytes> yielding_;                           // files of the present pass
   std::shared_ptr<const std::set<Bytes>> past_files_;  // see SpaceView
   std::optional<ChangedFiles> files_;  // of the present pass

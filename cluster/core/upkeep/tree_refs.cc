@@ -13,7 +13,9 @@ constexpr std::int64_t kSweepsPerTime = 8;
 constexpr std::int64_t kRestPerSweep = 3;  // times as long as the sweep: a large store must not keep its disk busy
 constexpr std::uint64_t kSleptMs = 10'000;   // between two ticks
 constexpr std::int64_t kSettleMs = 300'000;  // mounts hold what they have open each minute
-const Bytes kHolder = "client";  // whichever: they differ in nothing but when they were here last
+constexpr std::int64_t kHurriedSweepMs = 500;
+constexpr ByteView kHolder = "client";        // followed by the client's id if that will say when it is done
+constexpr ByteView kClosedHolder = "closed";  // it has said so
 }  // namespace
 
 std::optional<std::set<Digest256>> blocks_of_trees(const Reader& store, const std::set<BlockTree>& trees,
@@ -49,11 +51,13 @@ std::optional<std::set<Digest256>> blocks_in_use(const Reader& store, const Bloc
   if (!page) return std::nullopt;
   std::set<BlockTree> trees;
   for (const auto& ref : page->refs) {
-    if (ref.named_by != ref.kept_for) continue;
+    if (ref.named_by != ref.kept_for || ref.has_ended) continue;
     if (!is_of_past(ref) || (with_past && ref.unused_since == 0)) trees.insert(ref.tree);
   }
   return blocks_of_trees(store, trees, key);
 }
+
+bool is_held_by_client(const TreeRef& ref) { return ref.holder.starts_with(kHolder); }
 
 Result<TreeRefPage> refs_of_files(const Reader& store, const ChangedFiles& files, ByteView after, std::size_t limit) {
   if (files.is_all()) return store.tree_refs({}, after, limit);
@@ -83,14 +87,40 @@ std::optional<bool> TreeRefs::is_named_by_row(const TreeRef& ref) const {
 void TreeRefs::hold(const Asker& asker, HoldTreesRequest request) {
   const auto origin = run_.new_id();
   Batch batch;
+  Bytes holder(kHolder);
+  if (request.why != Hold::kForWork) append_be64(holder, static_cast<std::uint64_t>(request.client));
   for (auto& tree : request.trees) {
     if (run_.config.reclaim_after_ms == 0) break;
-    batch.put_refs.push_back({std::move(tree), {request.volume, {}, {}}, kHolder, disk_.age_ms()});
-    runs_out(batch.put_refs.back());
+    if (request.why == Hold::kClosed) {
+      close(request.volume, tree.file_id, holder, batch);
+    } else {
+      batch.put_refs.push_back({std::move(tree), {request.volume, {}, {}}, holder, disk_.age_ms()});
+    }
+  }
+  for (const auto& ref : batch.put_refs) {
+    runs_out(ref);
+    // Another member may have just heard that the file is closed here.
+    needs_stamp_ += disk_.store.tree_refs(tree_ref_key(ref), {}, 1).value_or(TreeRefPage()).refs.empty();
   }
   effects_.on_save_failure(origin, [this, asker](const Error& error) { net_.answer(run_.new_id(), asker, error); });
   effects_.save(origin, std::move(batch));
   net_.answer(origin, asker, TreesHeld{run_.config.reclaim_after_ms});
+}
+
+/// The last put of the file may still be on its way to some hosts. So a tree stays held unless a version here has it.
+void TreeRefs::close(VolumeId volume, const Bytes& file_id, const Bytes& holder, Batch& batch) {
+  const auto refs = disk_.store.tree_refs(tree_ref_prefix(volume, file_id), {}, SIZE_MAX).value_or(TreeRefPage()).refs;
+  std::set<BlockTree> live;
+  for (const auto& ref : refs) {
+    if (ref.unused_since == 0 && is_named_by_row(ref) == true) live.insert(ref.tree);
+  }
+  for (const auto& ref : refs) {
+    if (ref.holder != holder) continue;
+    batch.drop_refs.push_back(ref);
+    ++needs_stamp_;
+    if (!live.contains(ref.tree) && (live.empty() || ref.tree.root != kHole))
+      batch.put_refs.push_back({ref.tree, ref.row, Bytes(kClosedHolder), disk_.age_ms()});
+  }
 }
 
 std::int64_t TreeRefs::settle_ms() const { return std::min<std::int64_t>(kSettleMs, run_.config.reclaim_after_ms / 4); }
@@ -139,8 +169,22 @@ bool TreeRefs::has_ended(const TreeRef& ref) const {
   return ref.kept_for != NodeId{} || has_run_out(ref, run_.config.reclaim_after_ms);
 }
 
+bool TreeRefs::is_open(const TreeRef& ref) const {
+  if (ref.unused_since == 0 || is_of_past(ref) || has_ended(ref)) return false;
+  if (ref.row.volume != kVolumeHome) return true;  // only mounts say what they have open
+  if (is_held_by_client(ref)) return !run_.bug(PlantedBug::kYieldOpenFiles);
+  return !has_run_out(ref, closed_after_ms());
+}
+
+void TreeRefs::hurry() {
+  if (std::exchange(hurries_until_ms_, run_.now.mono_ms + kClosedAfterMs) <= run_.now.mono_ms) next_ms_ = 0;
+  is_wanted_ = true;
+  run_.tick_soon();
+}
+
 void TreeRefs::sweep_for_count() {
   counts_ = true;
+  counts_until_ms_ = run_.now.mono_ms + kClosedAfterMs;
   sweep_again(/*at_once=*/true);
 }
 
@@ -217,6 +261,8 @@ void TreeRefs::sweep(TreeRef ref, Batch& batch) {
   const auto since = is_used.value_or(true) ? 0 : ref.unused_since == 0 ? disk_.age_ms() : ref.unused_since;
   const bool has_changed = std::exchange(ref.unused_since, since) != since;
   const bool is_named = ref.kept_for != NodeId{};
+  if (since != 0 && (ref.holder.empty() || ref.holder == kClosedHolder) && !has_ended(ref))
+    disk_.changes.account(this).note_end(ref.tree.file_id, since);
   const auto keepers = contacts_.keepers_of(ref);
   const bool has_time = !has_ended(ref);
   if (!has_time && keepers.empty()) return batch.drop_refs.push_back(std::move(ref));
@@ -238,7 +284,10 @@ void TreeRefs::sweep(TreeRef ref, Batch& batch) {
 void TreeRefs::end_sweep() {
   const std::int64_t after_ms = run_.config.reclaim_after_ms;
   const auto rest_ms = std::min((run_.now.mono_ms - sweep_->began_ms) * kRestPerSweep, after_ms);
-  next_ms_ = run_.now.mono_ms + std::max({std::int64_t{1}, after_ms / kSweepsPerTime, rest_ms});
+  const auto usual_ms = after_ms / kSweepsPerTime;
+  const auto pause_ms = run_.now.mono_ms < hurries_until_ms_ ? std::min(usual_ms, kHurriedSweepMs) : usual_ms;
+  next_ms_ = run_.now.mono_ms + std::max({std::int64_t{1}, pause_ms, rest_ms});
+  disk_.changes.account(this).forget_ends(disk_.age_ms() - std::min<std::uint64_t>(disk_.age_ms(), after_ms));
   kept_ = std::move(sweep_->kept);
   sweep_.reset();
   ++sweeps_;

@@ -53,6 +53,7 @@ Harm harm_of(const Problem& problem, const Status& s) {
     case kForgottenBytes:
     case kSpaceKept:
     case kManyOverwrites:
+    case kPinTooLarge:
     case kWrongClock:
     case kPaused:
     case kHttp:

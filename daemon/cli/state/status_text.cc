@@ -315,6 +315,7 @@ void print_figures(std::FILE* out, const Status& s, const std::string& self) {
   }
   fmt::print(out, "disk              {}: {} of {} free, about {} rows, {} in blocks\n", disk.path,
              bytes_words(disk.free), bytes_words(disk.total), disk.rows, bytes_words(disk.block_bytes));
+  if (disk.writable) fmt::print(out, "                  {} of new files fit here now\n", bytes_words(*disk.writable));
   if (s.alone_since) fmt::print(out, "alone             {} has reached no other host since {}\n", self, *s.alone_since);
   print_line(out, s);
   print_mounts(s, out);
@@ -334,11 +335,10 @@ void print_disk_warnings(std::FILE* out, const Status::Disk& disk) {
     fmt::print(out,
                "data disk         warning: its file system has no holes, so the space of removed large files is never "
                "free again; move the data to another one, see \"A data disk without holes\" in kinfsd(8)\n");
-  } else if (const auto after_s = disk.room_after_s; disk.full && after_s != 0) {
+  } else if (disk.full && disk.room_after_s != 0) {
     fmt::print(out,
-               "data disk         full: remove files, on another host if that fails here; their space is free again "
-               "after {} or more\n",
-               seconds_words(after_s));
+               "data disk         full: remove files, on another host if that fails here, and close the programs that "
+               "have them open\n");
   }
 }
 

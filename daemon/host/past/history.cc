@@ -209,6 +209,7 @@ void History::take_in(const fs::DirectoryId& directory, Departure one, std::int6
   const bool may_shrink = tree && !goes_on && block_bytes == 0;
   const auto left = one.tree_bytes - block_bytes;
   if (tree) block_bytes += goes_on ? bytes_only_in(store_, *tree, one.next_tree, left) : left;
+  const bool begins_run = !one.may_be_thinned || one.is_last_state;
   if (one.may_be_thinned) {
     // A program that overwrites each file once or twice makes no steps, however new the files are.
     auto& run_bytes = pace_of({directory, record.name}).run_bytes;
@@ -221,9 +222,11 @@ void History::take_in(const fs::DirectoryId& directory, Departure one, std::int6
     return store_.has_hint(list, RowKey{kVolumeHome, fs::partition_key(directory), fs::sort_key(record.name)});
   };
   const bool is_sent = tree && owners_.roams() && !waits_in(kJournal) && !waits_in(cluster::kWithheld);
-  const bool is_overwritten = tree && record.fate == fs::Fate::kReplaced && !one.changed_by.empty() &&
-                              (!one.may_be_thinned || one.is_last_state) &&
-                              block_bytes >= one.tree_bytes / kLeastRewrittenPart;
+  // A file that is renamed over this one counts as its removal, unless it was made just now.
+  const bool is_overwritten =
+      tree && !one.changed_by.empty() &&
+      (record.fate == fs::Fate::kReplaced || (record.fate == fs::Fate::kRemoved && one.next_tree));
+  const bool is_state = begins_run || one.is_last_state;
   const fs::NamePlace place{directory, record.name};
   const auto tree_bytes = one.tree_bytes;
   auto arrival = arrival_of(directory, std::move(one), block_bytes);
@@ -231,7 +234,14 @@ void History::take_in(const fs::DirectoryId& directory, Departure one, std::int6
   arrival.is_sent = is_sent;
   const auto stamp = append(std::move(arrival), now_ns, batch);
   if (may_shrink) pace_of(place).unshared = stamp;
-  if (is_overwritten) overwrites_.add(place, stamp, tree_bytes, batch);
+  if (tree_bytes == 0) return;
+  auto& original = pace_of(place).original;
+  if (begins_run) original = {};
+  if (!is_overwritten) return;
+  if (is_state && original.stamp == 0) original = {stamp, tree_bytes};
+  original.rewritten_bytes += block_bytes;
+  if (original.stamp != 0 && original.rewritten_bytes >= original.bytes / kLeastRewrittenPart)
+    overwrites_.add(place, std::exchange(original.stamp, 0), original.bytes, now_ns, batch);
 }
 
 std::uint64_t History::append(PastArrival arrival, std::int64_t now_ns, Batch* batch) {

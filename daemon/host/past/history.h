@@ -153,6 +153,10 @@ class History {
     std::optional<BlockTree> skipped;  // of the first version that was left out since the last one was kept
     std::uint64_t unshared = 0;        // the stamp of the last version, if it counts with all of its blocks
     std::uint64_t run_bytes = 0;       // of the versions since the last one that lasted, and of that one
+    /// The version with which the run began, until the saves have rewritten enough of it for Overwrites.
+    struct {
+      std::uint64_t stamp = 0, bytes = 0, rewritten_bytes = 0;
+    } original;
     bool is_spent(std::int64_t now_ns) const;
   };
 

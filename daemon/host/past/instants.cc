@@ -153,7 +153,7 @@ Task<Unit> Instants::hold_trees() {
     for (auto left = std::exchange(frozen->unheld, {}); !left.empty();) {
       std::vector<BlockTree> some;
       while (!left.empty() && some.size() < kMaxTreesHeld) some.push_back(left.extract(left.begin()).value());
-      const auto held_ms = co_await client_.hold_trees(kVolumeHome, std::move(some));
+      const auto held_ms = co_await client_.hold_trees(kVolumeHome, std::move(some), Hold::kForWork);
       if (!held_ms) {
         frozen->hold_ms = std::min(renews ? INT64_MAX : frozen->hold_ms, now_ms + kHoldAgainMs);
         break;

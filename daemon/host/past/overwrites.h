@@ -2,8 +2,9 @@
 // files must not get the space for that from their only good versions.
 //
 // A version is *held* if a save has replaced a good part of it, and its name had no such save in the day and a half
-// before. So a disk image or a nightly copy holds one version once, and none from then on. While many files have a held
-// version, these are *protected*: they give way to no write, and are no free space.
+// before. So a disk image or a nightly copy holds one version once, and none from then on. A held version is
+// *protected* while many others are of a like size or larger: it gives way to no write, and is no free space. So the
+// documents of a day do not keep a disk image from being rewritten.
 //
 // Its keys in the table of the past are "!over" with the hash of a name, and "!allow". All times are of the history's
 // calendar. Threading: the thread of the node.
@@ -11,6 +12,7 @@
 
 #include <cstdint>
 #include <map>
+#include <set>
 
 #include "fs/past/records.h"
 #include "storage/disk/store.h"
@@ -25,8 +27,8 @@ class Overwrites {
   explicit Overwrites(Store& store);
 
   // These three add their entries to a batch, and keep them in memory even if that batch fails.
-  /// The version with this stamp, of `bytes`, was overwritten at that time.
-  void add(const fs::NamePlace& place, std::uint64_t stamp, std::uint64_t bytes, Batch* batch);
+  /// The version with this stamp, of `bytes`, was overwritten just now.
+  void add(const fs::NamePlace& place, std::uint64_t stamp, std::uint64_t bytes, std::int64_t now_ns, Batch* batch);
   /// The history drops the content of this version. Its file still counts as one of many.
   void dropped(std::uint64_t stamp, Batch* batch);
   void restored(const fs::NamePlace& place, Batch* batch);
@@ -42,22 +44,26 @@ class Overwrites {
   /// Whether an overwrite at this place would hold a further version.
   bool would_hold(const fs::NamePlace& place) const;
   std::size_t files() const { return held_.size(); }
-  bool are_many() const { return files() >= kManyFiles; }
-  std::uint64_t held_bytes() const { return held_bytes_; }
-  std::uint64_t protected_bytes() const { return are_many() ? held_bytes_ : 0; }
+  /// Returns the size up to which held versions are protected; 0 while they are few.
+  std::uint64_t largest_protected() const;
+  bool protects(std::uint64_t stamp) const;
+  std::uint64_t protected_bytes() const;
 
  private:
   struct Name {
-    std::int64_t last_ns = 0;  // of an overwrite
-    std::uint64_t stamp = 0;   // of its held version; 0: none
-    std::uint64_t bytes = 0;
-    static auto fields(auto& v) { return std::tie(v.last_ns, v.stamp, v.bytes); }
+    std::int64_t last_ns = 0;           // of an overwrite
+    std::uint64_t stamp = 0;            // of its held version; 0: none
+    std::uint64_t size = 0, bytes = 0;  // of that version, and what the history still has of it
+    std::int64_t held_ns = 0;           // since when
+    static auto fields(auto& v) { return std::tie(v.last_ns, v.stamp, v.size, v.bytes, v.held_ns); }
   };
+  void hold(const Bytes& key, const Name& name);
   void release(Name& name);
 
   Store& store_;
-  std::map<Bytes, Name> names_;          // by their keys
-  std::map<std::uint64_t, Bytes> held_;  // the keys by the stamps
+  std::map<Bytes, Name> names_;                                                // by their keys
+  std::map<std::uint64_t, Bytes> held_;                                        // the keys by the stamps
+  std::set<std::pair<std::uint64_t, std::uint64_t>, std::greater<>> by_size_;  // sizes and stamps
   std::uint64_t held_bytes_ = 0;
   std::int64_t now_ns_ = 0, swept_ns_ = 0, allowed_until_ns_ = 0;
 };

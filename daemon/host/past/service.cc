@@ -59,11 +59,12 @@ std::vector<Command> PastService::commands() {
 }
 
 void PastService::changing(const RowKey& /*key*/, const Row& before, const Row& after) {
-  const auto has_gone = [&](const Version& old) {
+  for (const auto& old : before.versions) {
     const auto goes_on = [&](const Version& one) { return one.tree && one.tree->file_id == old.tree->file_id; };
-    return old.tree && std::ranges::none_of(after.versions, goes_on);
-  };
-  if (!space_.idle() && std::ranges::any_of(before.versions, has_gone)) space_.file_has_gone();
+    if (!old.tree || std::ranges::any_of(after.versions, goes_on)) continue;
+    space_.file_has_gone(
+        fs::decode_entry(old.value).map([](const fs::Entry& entry) { return entry.size; }).value_or(0));
+  }
 }
 
 void PastService::report(Status& status) const {
@@ -290,6 +291,7 @@ bool PastService::are_near_hosts_whole() const {
 /// If a near host may lack files, the copies here may be the last ones. Then they stay, and so does the lone past.
 void PastService::pass_on_duty() {
   auto duty = history_.duty();
+  duty.wants_count = space_.wants_count();
   auto& lone = history_.lone_past();
   if (lone.is_unmet() && !node_.room().is_evicting) history_.note_no_copies();
   const auto bytes = lone.take_evictions();

@@ -23,6 +23,8 @@ std::uint64_t block_reserve_of(const StoreUsage& disk) { return kBlockReserves *
 void SpaceRequests::serve(const Call& call, const fs::SpaceRequest& request, const Respond<fs::SpaceCall>& respond) {
   using enum fs::SpaceRequest::Verb;
   if (request.verb == kAllowOverwrites) {
+    if (call.caller == Caller::kUser)
+      return respond(fail(Errc::kAccess, "that ends the protection of all users' files; run it with sudo"));
     const auto is_new = history_.overwrites().allow_for(request.for_ns);
     if (is_new.value_or(false)) told_.clear();
     return respond(is_new.map([](bool /*is_new*/) { return fs::SpaceResponse(); }));
@@ -55,6 +57,16 @@ void SpaceRequests::count_again() {
 
 void SpaceRequests::tick() {
   look_at_peers();
+  // Smaller removals hardly change df, and show within minutes.
+  constexpr std::uint64_t kCountedPart = 64;
+  constexpr std::int64_t kCountMs = 20'000;  // files are closed after five seconds, and other hosts hear of that later
+  if (gone_bytes_ != std::exchange(judged_bytes_, gone_bytes_) &&
+      gone_bytes_ > store_.usage().free_bytes / kCountedPart && store_.usage().total_bytes != 0) {
+    gone_bytes_ = judged_bytes_ = 0;
+    counts_until_ms_ = env_.mono_ms() + kCountMs;
+  }
+  if (const bool is_full = node_.is_full(); !std::exchange(was_full_, is_full) && is_full)
+    counts_until_ms_ = env_.mono_ms() + kCountMs;
   if (node_.room().has_waiting_put) {
     const auto disk = store_.usage();
     want(block_reserve_of(disk) + kMaxBlockBytes, block_reserve_of(disk) + 2 * slack_of(disk.total_bytes));
@@ -149,22 +161,26 @@ void SpaceRequests::look_at_peers() {
 /// Returns how many more bytes may be held, until these take so many quarters of the margin that a history leaves free.
 /// A laptop goes by the disk of its server, on which its overwrites will arrive.
 std::uint64_t SpaceRequests::overwrite_bytes(std::uint64_t margin_quarters) const {
-  const auto room = history_.owners().greatest();
+  auto others = history_.owners().roomier();
+  std::erase_if(others, [](const PastOwner& one) { return one.room.full_bytes == UINT64_MAX; });  // not heard from
+  const auto room = others.empty() ? history_.owners().own().room : others.front().room;
   // A limit that a person has set drops any version.
   if (room.bytes >= room.full_bytes || history_.overwrites().allowed_for_ns() != 0) return UINT64_MAX;
   const auto out =
-      excess(room.bytes + free_margin(room.full_bytes) / 4 * margin_quarters, history_.overwrites().held_bytes());
-  if (!history_.owners().roomier().empty()) return out;
+      excess(room.bytes + free_margin(room.full_bytes) / 4 * margin_quarters, history_.overwrites().protected_bytes());
+  if (!others.empty()) return out;
   const auto account = node_.space();
-  const auto past = excess(account.past_bytes, history_.overwrites().held_bytes());
+  const auto past = excess(account.past_bytes, history_.overwrites().protected_bytes());
   return std::min(out, free_for_programs(store_.usage(), account.spare_bytes + past));
 }
 
 /// A file that is much smaller than the protected ones is likely another program's save, and gets more of the margin.
 SpaceRequests::Space SpaceRequests::judge_overwrite(const fs::SpaceRequest& request) {
   const auto& overwrites = history_.overwrites();
-  if (overwrites.protected_bytes() == 0 || !overwrites.would_hold(request.place)) return Space::kThere;
-  const bool is_small = request.file_bytes < overwrites.held_bytes() / overwrites.files() / 4;
+  const bool would_protect =
+      request.file_bytes <= overwrites.largest_protected() && overwrites.would_hold(request.place);
+  if (overwrites.protected_bytes() == 0 || !would_protect) return Space::kThere;
+  const bool is_small = request.file_bytes < overwrites.protected_bytes() / overwrites.files() / 4;
   if (request.file_bytes <= overwrite_bytes(is_small ? 2 : 1)) return Space::kThere;
   refused_ms_ = env_.mono_ms();
   return Space::kNone;
@@ -175,12 +191,12 @@ void SpaceRequests::report(Status& status) const {
   const auto& overwrites = history_.overwrites();
   if (overwrites.protected_bytes() == 0) return;
   const bool has_refused = refused_ms_ && env_.mono_ms() - *refused_ms_ < kRefusalShownMs;
-  if (!has_refused && overwrite_bytes(1) >= overwrites.held_bytes() / overwrites.files()) return;
+  if (!has_refused && overwrite_bytes(1) >= overwrites.protected_bytes() / overwrites.files()) return;
   status.add_own(Problem::Kind::kManyOverwrites,
                  fmt::format("keeps the earlier versions of {} overwritten files for a day, and has no space for more",
                              overwrites.files()),
                  "if a program has damaged them, stop it and use `kinfs restore --at TIME`; otherwise run: "
-                 "kinfs history --allow-overwrites");
+                 "sudo kinfs history --allow-overwrites");
 }
 
 void SpaceRequests::close() {

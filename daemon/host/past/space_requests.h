@@ -5,7 +5,7 @@
 // (cluster/core/disk/space_account.h), and space comes from these, in this order:
 //  1. blocks that only laptops which are away, or the histories of other hosts, may need;
 //  2. versions in this host's history, the costliest first, if their end frees blocks now;
-//  3. versions that have gone so lately that a program may have them open. The write waits for that time to end;
+//  3. earlier versions of files that are not closed. The write waits for some minutes at most;
 //  4. for a laptop's changes alone, the protected versions of overwrites.h.
 // Nothing goes for a write that would fail all the same.
 //
@@ -31,7 +31,9 @@ class SpaceRequests {
 
   void serve(const Call& call, const fs::SpaceRequest& request, const Respond<fs::SpaceCall>& respond);
   /// A row has lost a large file, so the account may grow.
-  void file_has_gone() { has_news_ = true; }
+  void file_has_gone(std::uint64_t bytes) { has_news_ = true, gone_bytes_ += bytes; }
+  /// See PastDuty::wants_count.
+  bool wants_count() const { return env_.mono_ms() < counts_until_ms_; }
   /// Answers requests, and sets History::demand(). Call it before History::trim(); each 50 ms unless idle().
   void tick();
   bool idle() const { return !wait_; }
@@ -72,7 +74,9 @@ class SpaceRequests {
   const Store& store_;
   std::optional<Wait> wait_;
   std::vector<Waiter> waiters_;
-  bool has_news_ = false, is_space_coming_ = false;
+  std::uint64_t gone_bytes_ = 0, judged_bytes_ = 0;  // since the last count, and at the last tick
+  std::int64_t counts_until_ms_ = 0;
+  bool has_news_ = false, is_space_coming_ = false, was_full_ = false;
   std::optional<std::int64_t> laptop_waits_since_ms_, refused_ms_;
   std::set<NodeId> told_;  // of Overwrites::allowed_for_ns(), or being told
 };

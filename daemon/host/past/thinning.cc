@@ -123,7 +123,8 @@ bool History::is_lone(const Ranking& ranking, const PastAge& age) const {
 /// A few versions wait until a write needs their space. A laptop leaves all that it has sent to its server.
 bool History::is_held(const PastAge& age) const {
   if (!overwrites_.holds(age.stamp)) return false;
-  return owners_.roams() ? overwrites_.are_many() && !age.is_sent : overwrites_.are_many() || !owners_.own().is_full;
+  const bool is_protected = overwrites_.protects(age.stamp);
+  return owners_.roams() ? is_protected && !age.is_sent : is_protected || !owners_.own().is_full;
 }
 
 bool History::evict_for(Shortage& shortage) {
@@ -292,7 +293,7 @@ bool History::drop_costliest(Ranking& ranking, std::int64_t now_ns) {
   const auto stays = [&](const PastAge& one) {
     if (&ranking != &for_writes_) return &ranking == &by_blocks_ && is_borne(one);
     const auto tree = table_.version(one.place, one.stamp).value_or(fs::PastVersion{}).version.tree;
-    const bool is_protected = overwrites_.are_many() && overwrites_.holds(one.stamp) && !demand_.takes_protected;
+    const bool is_protected = overwrites_.protects(one.stamp) && !demand_.takes_protected;
     return !tree || !demand_.files->contains(tree->file_id) || is_protected;
   };
   if (stays(*age)) {
@@ -350,6 +351,7 @@ Result<void> History::drop_content(const PastAge& age, fs::PastVersion record) {
   }
   if (tree) released_.insert(tree->file_id);
   lending_.refused.erase(age.stamp);
+  if (auto& original = pace_of({age.place.first, record.name}).original; original.stamp == age.stamp) original = {};
   if (!owners_.roams()) overwrites_.dropped(age.stamp, &batch);  // the server of a laptop still keeps the version
   return table_.commit(batch).map([&] {
     const auto& sums = table_.sums();

@@ -244,11 +244,13 @@ Status node_status(const cluster::Node& node, const std::string& name, const Sto
   out.not_compared_with = sorted_names(node, {not_compared.begin(), not_compared.end()});
   out.own_copy = own_copy_of(node);
   out.tasks = tasks_of(node);
+  const auto writable = node.writable_bytes();
   out.disk = {.total = usage.total_bytes,
               .free = usage.free_bytes,
               .rows = usage.rows_estimate,
               .block_bytes = usage.block_bytes,
-              .full = usage.full || node.is_full() || usage.free_bytes < usage.total_bytes / 50};
+              .full = usage.full || node.is_full() || std::max(usage.free_bytes, writable) < usage.total_bytes / 50,
+              .writable = writable};
   if (usage.lacks_holes) out.disk.lacks_holes = true;
   out.failed_saves = saves.all;
   out.failed_for_room = saves.for_room;

@@ -66,6 +66,9 @@ void PinKeeper::report(Status& status) const {
   if (!now.obstacle) return;
   copy.obstacle = now.obstacle->text;
   copy.is_stuck = now.obstacle->code == Errc::kNoSpace || now.obstacle->code == Errc::kCorrupt;
+  if (now.obstacle->code != Errc::kNoSpace) return;
+  status.add_own(Problem::Kind::kPinTooLarge, "has no space for all pinned files, so some cannot be opened offline",
+                 "free some space on its disk, or `kinfs unpin` a path");
 }
 
 void PinKeeper::tick() {
@@ -79,7 +82,8 @@ void PinKeeper::tick() {
   has_new_paths_ |= has_new_directory_ && pass_ && pass_->is_walked && now_ms >= pass_->walked_ms + kMostUnwalkedMs;
   // Each pass fetches some blocks before it finds that they do not fit.
   const bool is_stuck = progress_.obstacle && progress_.obstacle->code == Errc::kNoSpace;
-  const auto due_ms = next_ms_ + (is_stuck && !access_.node().room().keeps_pinned ? kRestWithoutSpaceMs : 0);
+  const bool rests = is_stuck && !has_new_directory_ && !access_.node().room().keeps_pinned;
+  const auto due_ms = next_ms_ + (rests ? kRestWithoutSpaceMs : 0);
   if (has_rows && (has_new_paths_ || (!pass_ && is_due_ && now_ms >= due_ms))) begin();
   if (!pass_ || !has_rows) return;
   if (!pass_->is_walked) {

@@ -76,7 +76,7 @@ function spaceCard({disk, space, node}, past) {
     h('div.spread', h('strong', title), h('span', amount)),
     h(`progress.${tone}`, {value: share || 0, 'aria-label': title}), h('p.muted', words));
   return card('Space', `on ${node.name}`,
-    gauge('Disk', `${size(disk.free)} free of ${size(disk.total)}`, 1 - disk.free / disk.total,
+    gauge('Disk', `${size(disk.writable)} free of ${size(disk.total)}`, 1 - disk.writable / disk.total,
       `Large files take ${size(disk.block_bytes)}`, disk.full ? 'bad' : ''),
     past && !past.error && gauge('History', `${size(past.bytes)} of ${size(past.limit)}`, past.bytes / past.limit,
       past.days ? `${count(past.versions, 'version')}, kept for ${count(past.days, 'day')}` : 'Turned off'),

@@ -13,6 +13,7 @@ namespace {
 
 constexpr std::size_t kFilmBytes = 2 << 20;
 constexpr std::int64_t kGraceS = 20;  // for which blocks stay after their version
+constexpr std::uint32_t kUsualGraceS = 300;
 constexpr fs::Caller kProgram{.thread = 7};
 
 /// A server that takes 28 MiB of files, a laptop at home, and one that may travel.
@@ -20,8 +21,8 @@ class SmallServer {
  public:
   static constexpr std::size_t kServer = 0, kAtHome = 1, kTraveller = 2;
   explicit SmallServer(std::uint64_t seed = 1, PlantedBug bug = PlantedBug::kNone,
-                       std::optional<std::uint64_t> laptop_room_bytes = std::nullopt)
-      : world(options(seed, bug, laptop_room_bytes)) {
+                       std::optional<std::uint64_t> laptop_room_bytes = std::nullopt, std::uint32_t grace_s = kGraceS)
+      : world(options(seed, bug, laptop_room_bytes, grace_s)) {
     for (std::size_t host = 0; host < world.hosts(); ++host) {
       world.set_disk(host, host == kServer ? 64 << 20 : 1024 << 20);
       mounts.emplace_back(world, host, [](const RowKey&, const Row&) {});
@@ -133,11 +134,12 @@ class SmallServer {
 
  private:
   static constexpr std::size_t kChunkBytes = 128 << 10;
-  static WorldOptions options(std::uint64_t seed, PlantedBug bug, std::optional<std::uint64_t> laptop_room_bytes) {
+  static WorldOptions options(std::uint64_t seed, PlantedBug bug, std::optional<std::uint64_t> laptop_room_bytes,
+                              std::uint32_t grace_s) {
     WorldOptions out{.seed = seed,
                      .hosts = 3,
                      .compare_interval_ms = 2000,
-                     .reclaim_after_ms = kGraceS * 1000,
+                     .reclaim_after_ms = grace_s * 1000,
                      .rule = kLatestRule,
                      .roaming = 2,
                      .room_bytes = laptop_room_bytes,
@@ -170,7 +172,7 @@ void draw_step(SmallServer& home, int step) {
 
 TEST(FreeSpace, CanBeWrittenWithinSecondsAndComesBack) {
   for (std::uint64_t seed = 0; seed < 2; ++seed) {
-    SmallServer home(seed);
+    SmallServer home(seed, PlantedBug::kNone, std::nullopt, seed % 2 == 0 ? kGraceS : kUsualGraceS);
     const auto empty = home.df();
     for (int step = 0; step < 8; ++step) {
       SCOPED_TRACE(fmt::format("seed {}, step {}", seed, step));
@@ -188,12 +190,58 @@ TEST(FreeSpace, CanBeWrittenWithinSecondsAndComesBack) {
   }
 }
 
-TEST(FreeSpace, AWriteWaitsForAFileThatWasRemovedJustNow) {
-  SmallServer home;
+TEST(FreeSpace, AWriteWaitsOnlySecondsForAFileThatWasRemovedJustNow) {
+  for (const auto host : {SmallServer::kServer, SmallServer::kAtHome}) {
+    SmallServer home(1, PlantedBug::kNone, std::nullopt, kUsualGraceS);
+    ASSERT_TRUE(home.save("old", home.noise(20 << 20), host));
+    home.wait(10);
+    home.remove("old");
+    EXPECT_LT(home.df(), 10U << 20);
+    const auto began_us = home.world.now_us();
+    home.save_films("new", 1, 20 << 20);
+    EXPECT_LT(home.world.now_us() - began_us, 20'000'000) << host;
+    EXPECT_TRUE(home.live_files() == home.files);
+  }
+}
+
+TEST(FreeSpace, ShowsAFilmThatWasWatchedAndRemovedAlsoIfTheLaptopThenLeaves) {
+  SmallServer home(1, PlantedBug::kNone, std::nullopt, kUsualGraceS);
+  const auto empty = home.df();
   home.save_films("old", 1, 20 << 20);
+  auto& player = home.mounts[SmallServer::kTraveller];
+  const auto file = run_to_end(home.world, player.open(fs::kRootNode, "old0", {.read = true}, kProgram)).value();
+  home.wait(50);
+  player.files().release(file.handle);
+  home.wait(2);
   home.remove("old0");
-  EXPECT_LT(home.df(), 10U << 20);
+  home.wait(12);
+  EXPECT_GT(home.df(), empty / 10 * 9);
+  home.set_travelling(true);
+  EXPECT_GT(home.df(), empty / 10 * 9);
+  const auto began_us = home.world.now_us();
   home.save_films("new", 1, 20 << 20);
+  EXPECT_LT(home.world.now_us() - began_us, 10'000'000);
+}
+
+TEST(FreeSpace, AWriteThatWaitsDoesNotHoldUpAnInstant) {
+  SmallServer home(1, PlantedBug::kNone, std::nullopt, kUsualGraceS);
+  home.save_films("old", 1, 24 << 20);
+  home.save_films("new", 1, 64 << 10);
+  home.remove("old0");
+  auto& mount = home.mounts[SmallServer::kServer];
+  const auto file = run_to_end(home.world, mount.open(fs::kRootNode, "new0", {.write = true}, kProgram)).value();
+  bool is_written = false;
+  spawn(mount.files().write(file.handle, 0, home.noise(8 << 20), /*append=*/true, kProgram),
+        [&](Result<std::size_t>&& done) { is_written = done.has_value(); });
+  std::optional<fs::ChangeGate::Pause> pause;
+  spawn(mount.files().pause(), [&](fs::ChangeGate::Pause&& made) { pause = made; });
+  home.wait(1);
+  ASSERT_TRUE(pause);
+  mount.files().end_pause(*pause);
+  EXPECT_FALSE(is_written);
+  home.wait(20);
+  EXPECT_TRUE(is_written);
+  mount.files().release(file.handle);
 }
 
 TEST(FreeSpace, AWriteThatCannotFitFailsAtOnce) {
@@ -203,21 +251,33 @@ TEST(FreeSpace, AWriteThatCannotFitFailsAtOnce) {
   EXPECT_LT(home.world.now_us() - began_us, 10'000'000);
 }
 
-/// Returns whether a removed file that a program has open can still be read after the disk has filled.
-bool open_file_outlasts_full_disk(PlantedBug bug) {
-  SmallServer home(1, bug, 0);
+/// Returns whether a removed file that a program on `host` has opened just before can still be read after the disk has
+/// filled, which happens `after_s` later.
+bool open_file_outlasts_full_disk(PlantedBug bug, std::size_t host = SmallServer::kServer, std::int64_t after_s = 0) {
+  SmallServer home(1, bug, 0, kUsualGraceS);
   const auto film = home.save_films("old", 1, 12 << 20).at("old0");
-  auto& reader = home.new_mount();
+  home.wait(10);
+  auto& reader = host == SmallServer::kServer ? home.new_mount() : home.mounts[host];
   const auto file = run_to_end(home.world, reader.open(fs::kRootNode, "old0", {.read = true}, kProgram)).value();
   home.remove("old0");
-  home.settle();
+  home.wait(after_s);
+  const auto promised = home.df();
+  const auto began_us = home.world.now_us();
   (void)home.save("new", home.noise(24 << 20));
+  if (bug == PlantedBug::kNone) {
+    EXPECT_LT(promised, 20U << 20);
+    EXPECT_LT(home.world.now_us() - began_us, 30'000'000);
+  }
   const auto text = run_to_end(home.world, reader.files().read(file.handle, 0, film.size()));
   reader.files().release(file.handle);
   return text == film;
 }
 
-TEST(FreeSpace, AnOpenFileDoesNotGiveWay) { EXPECT_TRUE(open_file_outlasts_full_disk(PlantedBug::kNone)); }
+TEST(FreeSpace, AnOpenFileDoesNotGiveWay) {
+  EXPECT_TRUE(open_file_outlasts_full_disk(PlantedBug::kNone));
+  EXPECT_TRUE(open_file_outlasts_full_disk(PlantedBug::kNone, SmallServer::kAtHome));
+  EXPECT_TRUE(open_file_outlasts_full_disk(PlantedBug::kNone, SmallServer::kAtHome, 20));
+}
 
 TEST(FreeSpace, TheCheckerFindsAnOpenFileThatGivesWay) {
   EXPECT_FALSE(open_file_outlasts_full_disk(PlantedBug::kYieldOpenFiles));
@@ -244,6 +304,50 @@ TEST(FreeSpace, FilesThatALaptopMayNeedGiveWayOnlyToAWriteThatWouldFail) {
     EXPECT_TRUE(fills_disk ? whole >= 1 && whole <= 4 : whole == 10) << whole;
     EXPECT_EQ(home.reports(SmallServer::kServer, daemon::Problem::Kind::kLostFiles), fills_disk);
   }
+}
+
+TEST(FreeSpace, AFilmGivesWayThatALaptopHasSentJustBeforeItLeft) {
+  SmallServer home;
+  ASSERT_TRUE(home.save("old", home.noise(20 << 20), SmallServer::kTraveller));
+  home.wait(5);
+  home.set_travelling(true);
+  home.settle();
+  home.remove("old");
+  home.settle();
+  EXPECT_GT(home.df(), 20U << 20);
+  home.save_films("new", 1, 20 << 20);
+}
+
+TEST(FreeSpace, AFilmGivesWayThatALaptopHasMadeAndRemovedWhileItWasAway) {
+  SmallServer home(1, PlantedBug::kNone, std::nullopt, kUsualGraceS);
+  home.set_travelling(true);
+  ASSERT_TRUE(home.save("old", home.noise(24 << 20), SmallServer::kTraveller));
+  home.wait(30);
+  ASSERT_TRUE(run_to_end(home.world, home.mounts[SmallServer::kTraveller].files().unlink(fs::kRootNode, "old", {})));
+  home.set_travelling(false);
+  ASSERT_GT(home.world.usage(SmallServer::kServer).block_bytes, 20U << 20);
+  const auto began_us = home.world.now_us();
+  home.save_films("new", 1, 20 << 20);
+  EXPECT_LT(home.world.now_us() - began_us, 20'000'000);
+}
+
+TEST(FreeSpace, ASaveThatALaptopHasSentInPartIsNoFreeSpace) {
+  SmallServer home;
+  home.save_films("plan", 1, 1 << 20);
+  home.settle();
+  const auto before = home.world.usage(SmallServer::kServer).block_bytes, promised = home.df();
+  home.set_travelling(true);
+  ASSERT_TRUE(home.save("plan0", home.noise(20 << 20), SmallServer::kTraveller));
+  home.world.heal();
+  home.world.wake(SmallServer::kTraveller);
+  const auto has_part = [&] { return home.world.usage(SmallServer::kServer).block_bytes > before + (8 << 20); };
+  home.world.run_until(has_part, 60'000'000);
+  home.set_travelling(true);
+  home.settle();
+  home.settle();
+  ASSERT_TRUE(has_part());
+  ASSERT_FALSE(home.live_files() == home.files);
+  EXPECT_LT(home.df(), promised - (7 << 20));
 }
 
 TEST(FreeSpace, RemovedFilesGiveWayToTheChangesOfALaptop) {
@@ -340,7 +444,28 @@ TEST(Overwrites, TheProtectionDoesNotHoldUpTheChangesOfALaptop) {
 
 TEST(Overwrites, OneLargeFileCanBeRewrittenOnATightDisk) {
   SmallServer home;
+  home.overwrite(home.save_films("letter", 9, 32 << 10));
   for (int round = 0; round < 4; ++round) home.save_films("image", 1, 11 << 20);
+}
+
+TEST(Overwrites, AProgramThatWritesInPlaceIsStoppedToo) {
+  SmallServer home;
+  const auto photos = home.save_films("photo", 36, kSmallPhotoBytes);
+  home.settle();
+  auto& mount = home.mounts[SmallServer::kServer];
+  Result<std::size_t> done = 0U;
+  std::size_t at = 0;
+  for (auto one = photos.begin(); done && one != photos.end(); ++one) {
+    const auto file = run_to_end(home.world, mount.open(fs::kRootNode, one->first, {.write = true}, kProgram)).value();
+    for (at = 0; done && at < kSmallPhotoBytes; at += 16 << 10)
+      done = run_to_end(home.world, mount.files().write(file.handle, at, home.noise(16 << 10), false, kProgram));
+    (void)run_to_end(home.world, mount.files().flush(file.handle, kProgram.thread));
+    mount.files().release(file.handle);
+    home.wait(1);
+  }
+  EXPECT_FALSE(done);
+  EXPECT_EQ(at, 16U << 10);  // at its first write
+  EXPECT_EQ(home.lost(photos), 0U);
 }
 
 }  // namespace
