@@ -429,6 +429,9 @@ std::optional<Refusal> begin(const Options& options, Mount& mount, const Shift& 
   };
   mount.filesystem->sync_all(has("dirsync"), has("sync"));
   mount.filesystem->shared().is_read_only = has("ro");
+  // A new mount has no owners to forget. Linux would drop an answer that crosses the notice, and without any attributes
+  // of the top folder it denies access to all but root.
+  if (shift.connection < 0) (void)mount.ids->take_change();
   auto server = connect_kernel(options, mount, shift);
   if (!server) return Refusal{kRefused, server.error().text};
   mount.server = std::move(*server);
