@@ -336,10 +336,12 @@ TEST(FreeSpace, ASaveThatALaptopHasSentInPartIsNoFreeSpace) {
   home.save_films("plan", 1, 1 << 20);
   home.settle();
   const auto before = home.world.usage(SmallServer::kServer).block_bytes, promised = home.df();
-  home.set_travelling(true);
-  ASSERT_TRUE(home.save("plan0", home.noise(20 << 20), SmallServer::kTraveller));
-  home.world.heal();
-  home.world.wake(SmallServer::kTraveller);
+  auto& laptop = home.mounts[SmallServer::kTraveller];
+  const auto file = run_to_end(home.world, laptop.open(fs::kRootNode, "plan0", {.write = true}, kProgram)).value();
+  const auto& text = home.files["plan0"] = home.noise(20 << 20);
+  ASSERT_TRUE(run_to_end(home.world, laptop.files().write(file.handle, 0, text, false, kProgram)));
+  ASSERT_TRUE(run_to_end(home.world, laptop.files().flush(file.handle, kProgram.thread)));
+  laptop.files().release(file.handle);
   const auto has_part = [&] { return home.world.usage(SmallServer::kServer).block_bytes > before + (8 << 20); };
   home.world.run_until(has_part, 60'000'000);
   home.set_travelling(true);
