@@ -126,8 +126,8 @@ class Reclaimer : Uses<Run, const Ring, OwnDisk, Effects, Network> {
     bool has_erased = false;
     bool sheds = false;
     bool yields = false, has_live = false;  // the latter: a version here has the file
-    std::vector<TreeRef> known, spare;  // if it yields: all references at the beginning, and those that are to go
-    std::uint64_t released_until = 0;   // the age up to which blocks may be released; 0 if the file is not closed
+    std::vector<TreeRef> known, spare;      // if it yields: all references at the beginning, and those that are to go
+    std::uint64_t released_until = 0;       // the age up to which blocks may be released; 0 if the file is not closed
     std::vector<std::pair<BlockTree, Claim>> last_trees;  // beyond the room of the history, or spare on another host
     BlockSet to_shed;                    // the blocks that were unmet before those
   };
