@@ -527,7 +527,8 @@ class DefaultLimits(Shortly):
         for name, content in films.items():
             self.assertTrue(read(self.on(one, ".kinfs/removed/" + name)) == content, name)
         free_mib = shutil.disk_usage(one.path("/var/lib/kinfs")).free // MIB
-        wait_until(lambda: shutil.disk_usage(self.on(one, "")).free // MIB > free_mib + 100, 20, "df shows the room")
+        writable_mib = free_mib - 144  # df leaves the reserve out
+        wait_until(lambda: shutil.disk_usage(self.on(one, "")).free // MIB > writable_mib + 100, 20, "df shows it")
         one.must("fallocate", "-l", f"{free_mib - 200}M", "/var/lib/kinfs/full")
         wait_until(lambda: b"kinfs forget" in one.run("kinfs", "status").stdout, 20, "status names the way out")
         one.must("kinfs", "forget", SHARED + "/films")
