@@ -101,6 +101,12 @@ void take(NodeParts& node, const Message& message, const AskLease& ask) {
   node.net.send(node.run.new_id(), message.from, message.id, kReadLeaseMs, *grant);
 }
 
+/// Bytes that are still to come are counted only while a write waits.
+bool may_get_space(const NodeParts& node) {
+  return node.reclaimer.may_make_space() ||
+         (node.shedding.duty().lacking_bytes && node.reclaimer.view().coming_bytes != 0);
+}
+
 }  // namespace
 
 void route(NodeParts& node, Message& message) {
@@ -173,8 +179,7 @@ void route(NodeParts& node, const Asker& asker, Request request) {
                  [&](PutRequest& r) { route_put(node, asker, std::move(r)); },
                  [&](PutBlockRequest& r) {
                    if (r.is_seed) return node.room.seed(asker, r);
-                   if (auto busy = node.room.admit(r.key, node.reclaimer.may_make_space()))
-                     return answer(std::move(*busy));
+                   if (auto busy = node.room.admit(r.key, may_get_space(node))) return answer(std::move(*busy));
                    node.blocks.put(asker, std::move(r));
                  },
                  [&](GetBlockRequest& r) { node.blocks.get(asker, r); },

@@ -43,9 +43,9 @@ void FileContent::Impl::confirm(const NewBlock& block, bool is_synced) {
 
 Task<Unit> FileContent::Impl::put_one(Self self, NewBlock block, bool sync) {
   auto done = co_await self->client.put_new_block(block, PutOptions{sync});
-  // A roaming host that makes room may keep the block waiting for longer than one call lasts.
+  // A host that makes room may keep the block waiting for longer than one call lasts.
   constexpr int kMostTries = 6;
-  for (int tries = 1; !done && done.error().code == Errc::kBusy && self->client.roams() && tries < kMostTries; ++tries)
+  for (int tries = 1; !done && done.error().code == Errc::kBusy && tries < kMostTries; ++tries)
     done = co_await self->client.put_new_block(block, PutOptions{sync});
   if (done) {
     self->confirm(block, sync);

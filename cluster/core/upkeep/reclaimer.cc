@@ -318,14 +318,15 @@ void Reclaimer::begin(Work work) {
   if (is_closed) work_->released_until = std::max(ended_at, has_version || work_->yields ? old_until : 0);
   add_unused(std::move(unused), is_closed);
   std::ranges::stable_sort(work_->paths, {}, &Path::claim);
-  if (is_closed && !has_version && is_short() && ask_for_end()) return;
+  if (is_closed && !work_->has_live && is_short() && ask_for_end()) return;
   if (!work_->paths.empty() && work_->paths.back().claim != Claim::kLive) return;
+  if (ended_at != 0 && !work_->has_live) return;  // its young blocks are about to be released
   std::erase_if(work_->unmet,
                 [this](const auto& one) { return !is_old(one.second.put_at) && !is_released(one.second.put_at); });
 }
 
-/// A laptop also sends the files that it has made and removed while it was away, for its history. No row tells of
-/// these, so their senders are asked. Returns false if there are none.
+/// A laptop also sends the blocks of removed files, for its history. They may come after the last row, or without any,
+/// so their senders are asked. Returns false if there are none.
 bool Reclaimer::ask_for_end() {
   std::set<NodeId> senders;
   for (const auto& [hash, block] : work_->unmet) {
@@ -393,7 +394,11 @@ void Reclaimer::add_unused(std::vector<TreeRef> refs, bool is_closed) {
   }
 }
 
+/// df has promised the blocks that were to yield, so a write waits for the next try.
 void Reclaimer::give_up() {
+  for (const auto& [hash, block] : work_->unmet) {
+    if (work_->yields) count(hash, block, Claim::kEnding);
+  }
   unsettled_.insert(work_->of.file_id);
   work_.reset();
 }
@@ -424,6 +429,8 @@ void Reclaimer::keep_marked() {
     const auto& [hash, block] = one;
     const bool may_yield = is_recent(block.put_at) && is_released(block.put_at);
     if (block.mark || (may_yield && !work_->yields)) count(hash, block, block.mark.value_or(Claim::kSpare));
+    const bool is_ending = !is_old(block.put_at) && block.put_at <= account_.end_of(work_->of.file_id);
+    if (!block.mark && !may_yield && is_ending && !work_->has_live) count(hash, block, Claim::kEnding);
     if (!block.mark && may_yield && !work_->yields && is_old(block.put_at)) {
       for (const auto node : contacts_.senders_of(block.put_at)) kept_in_pass_[work_->of.file_id][node] += block.bytes;
     }
@@ -495,7 +502,7 @@ void Reclaimer::ask_for_trees(NodeId node, Bytes after, const std::optional<Dige
 
 void Reclaimer::listed(const std::optional<Digest256>& from, const Response<ListTreesReply>& got) {
   if (!got) {  // a write waits for the next try
-    for (const auto& [hash, block] : work_->unmet) count(hash, block, Claim::kEnding);
+    for (const auto& [hash, block] : std::exchange(work_->unmet, {})) count(hash, block, Claim::kEnding);
     return give_up();
   }
   for (std::size_t i = 0; i < got->trees.size(); ++i) {
@@ -562,7 +569,7 @@ void Reclaimer::fetch_next() {
   if (work_->left.empty()) {
     // The nodes of a tree that has yielded are gone, and other hosts may name it for as long as a laptop is away.
     if (work_->paths.front().claim == Claim::kSpare) {
-      for (const auto& [hash, block] : work_->unmet) {
+      for (const auto& [hash, block] : std::exchange(work_->unmet, {})) {
         if (is_old(block.put_at)) count(hash, block, Claim::kSpare);
       }
     }

@@ -23,8 +23,7 @@ constexpr std::int64_t kSurveyRestPerSpanMs = 5;
 constexpr std::int64_t kOwnersSyncMs = 5000;
 constexpr std::int64_t kCountAgainMs = 1000;
 constexpr std::int64_t kReadLatelyMs = 2000;
-constexpr std::int64_t kWriteWaitsMs = 30'000;  // for the next eviction; mounts try for longer
-constexpr std::int64_t kPutWaitsMs = 8000;      // less than a call of a mount lasts
+constexpr std::int64_t kWriteWaitsMs = 30'000;  // for the next space; mounts try for longer
 constexpr std::uint64_t kNearlyShortBytes = 1ULL << 30;
 constexpr std::int64_t kForgetUnnamedMs = 10'000;
 constexpr std::uint16_t kSampledPartitions = 32;
@@ -130,7 +129,7 @@ std::optional<Error> Room::wait_for_space() {
   const auto now_ms = run_.now.mono_ms;
   const bool goes_on = puts_wait_ && now_ms - puts_wait_->last_ms < kWriteWaitsMs;
   puts_wait_ = Wait{goes_on ? puts_wait_->since_ms : now_ms, now_ms};
-  if (now_ms - puts_wait_->since_ms > kPutWaitsMs) return std::nullopt;
+  if (now_ms - puts_wait_->since_ms > kWriteWaitsMs) return std::nullopt;
   return Error{Errc::kBusy, "the disk is full, and this host is making space; try again in a moment"};
 }
 
@@ -144,7 +143,8 @@ bool Room::others_have_room() const {
 
 std::optional<Error> Room::admit(const BlockKey& key, bool may_get_space) {
   if (ring_.roams() && run_.config.reclaim_after_ms != 0) unnamed_[key] = disk_.age_ms();
-  if (auto busy = may_get_space && is_nearly_short_ ? wait_for_space() : std::nullopt) return busy;
+  const bool may_wait = is_nearly_short_ && (may_get_space || disk_.store.usage().late_kib >= 1024);
+  if (auto busy = may_wait ? wait_for_space() : std::nullopt) return busy;
   if (!ring_.roams()) return std::nullopt;
   const auto usage = disk_.store.usage();
   if (!is_nearly_full(usage)) return std::nullopt;
