@@ -371,8 +371,7 @@ void Reclaimer::add_unused(std::vector<TreeRef> refs, bool is_closed) {
   // A program may keep a removed file open for weeks, so a write waits for it only just after the removal.
   const auto is_open = [](const TreeRef& ref) { return is_held_by_client(ref) || is_named_as_open(ref); };
   const auto awaited_until = account_.end_of(work_->of.file_id) + std::uint64_t{3} * refs_.closed_after_ms();
-  const bool stays_open = std::ranges::any_of(refs, is_open) && awaited_until < disk_.age_ms() &&
-                          std::ranges::count(work_->paths, Claim::kLive, &Path::claim) == 0;
+  const bool stays_open = std::ranges::any_of(refs, is_open) && awaited_until < disk_.age_ms() && !work_->has_live;
   for (auto& ref : refs) {
     const auto claim = claim_of(ref, is_closed, /*is_for_own_disk=*/true);
     if (claim == Claim::kSpare && work_->yields) {
@@ -427,14 +426,20 @@ void Reclaimer::meet(const Digest256& hash, const Path& path) {
 void Reclaimer::keep_marked() {
   std::erase_if(work_->unmet, [this](const auto& one) {
     const auto& [hash, block] = one;
-    const bool may_yield = is_recent(block.put_at) && is_released(block.put_at);
-    if (block.mark || (may_yield && !work_->yields)) count(hash, block, block.mark.value_or(Claim::kSpare));
-    const bool is_ending = !is_old(block.put_at) && block.put_at <= account_.end_of(work_->of.file_id);
-    if (!block.mark && !may_yield && is_ending && !work_->has_live) count(hash, block, Claim::kEnding);
-    if (!block.mark && may_yield && !work_->yields && is_old(block.put_at)) {
-      for (const auto node : contacts_.senders_of(block.put_at)) kept_in_pass_[work_->of.file_id][node] += block.bytes;
+    if (block.mark) {
+      count(hash, block, *block.mark);
+      return true;
     }
-    return block.mark || (may_yield ? !work_->yields : !is_old(block.put_at));
+    if (is_recent(block.put_at) && is_released(block.put_at)) {
+      if (work_->yields) return false;
+      count(hash, block, Claim::kSpare);
+      if (!is_old(block.put_at)) return true;
+      for (const auto node : contacts_.senders_of(block.put_at)) kept_in_pass_[work_->of.file_id][node] += block.bytes;
+      return true;
+    }
+    if (is_old(block.put_at)) return false;
+    if (!work_->has_live && block.put_at <= account_.end_of(work_->of.file_id)) count(hash, block, Claim::kEnding);
+    return true;
   });
 }
 
