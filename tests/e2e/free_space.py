@@ -3,12 +3,13 @@ import errno
 import glob
 import os
 import random
+import shutil
 import time
 import unittest
 
 from hosts import SHARED, Hosts
-from joining import ATTENTION, DONE, Joining
-from lab import SLACK, read, wait_until, write
+from joining import ATTENTION, DONE, REFUSED, Joining
+from lab import SLACK, program, read, wait_until, write
 from room import MIB, Shortly
 
 DATA = "/var/lib/kinfs"
@@ -153,12 +154,19 @@ class Wishes(SmallDisks):
         for name in names:
             self.save(self.server, name, 4)
         good = {name: read(self.on(self.server, name)) for name in names}
+        orders = ["sqlite3", SHARED + "/orders"]
+        self.server.must(*orders, "create table t(n, scan); insert into t values(1, randomblob(4000000))")
         self.leave_free(self.server, 280)
         with self.assertRaises(OSError) as refused:
             for name in names:
                 self.save(self.server, name, 4)
         self.assertEqual(refused.exception.errno, errno.ENOSPC)
         self.assertTrue(read(self.on(self.server, name)) == good[name])
+        self.says(self.server.run(*orders, "insert into t values(2, null); select sum(n) from t"), DONE, "3")
+        shutil.copy(program("kinfs"), self.server.path("/run/kinfs-for-users"))
+        group = os.stat(self.server.path("/run/kinfs/kinfsd.sock")).st_gid
+        self.says(self.server.run("setpriv", "--reuid=4321", f"--regid={group}", "--clear-groups", "env", "-i",
+                                  "/run/kinfs-for-users", "history", "--allow-overwrites", SHARED), REFUSED, "sudo")
         write(self.on(self.server, "new"), os.urandom(4 * MIB))
         self.says(self.server.run("mv", SHARED + "/new", f"{SHARED}/{name}"), 1, "No space")
         self.says(self.server.run("kinfs", "status"), ATTENTION, "overwritten files", "--allow-overwrites")
