@@ -48,6 +48,8 @@ constexpr std::uint64_t free_for_programs(StoreUsage disk, std::uint64_t ready_b
 constexpr std::uint64_t free_soon(const StoreUsage& disk) {
   return disk.free_bytes + (std::uint64_t{disk.late_kib} << 10);
 }
+/// Whether enough of that space is missing that a write should wait for it.
+constexpr bool has_late_space(const StoreUsage& disk) { return disk.late_kib >= 1024; }
 /// Returns the size and the free space of the disk of `path`, and whether it is full; zeros if the kernel does not
 /// tell.
 StoreUsage usage_of_disk(const std::string& path);

@@ -13,6 +13,12 @@ bool Ring::adopt(Only<Membership>, LayoutHistory history, const std::vector<Memb
   return peers.members() != before;
 }
 
+bool Ring::reaches_host_with_room() const {
+  return std::ranges::any_of(placement.hosts(), [this](NodeId host) {
+    return host != run_.config.self && !placement.head().roams(host) && peers.healthy(host) && !is_full(host);
+  });
+}
+
 bool Ring::is_full(NodeId node) const {
   if (run_.config.compare_interval_ms == 0) return false;
   if (node == run_.config.self) return is_full_;

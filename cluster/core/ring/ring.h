@@ -102,6 +102,8 @@ class Ring : Uses<const Run> {
   /// later, so a cluster without it keeps hints instead.
   bool is_full(NodeId node) const;
   void set_full(Only<Room>, bool is_full) { is_full_ = is_full; }
+  /// Whether another near host is in reach that is not full.
+  bool reaches_host_with_room() const;
 
  private:
   Placement placement_;

@@ -134,7 +134,7 @@ void JournalSender::tick() {
   if (!gate_) remembered_.reset();
   // The next gate gets its turn only when nothing is under way.
   if (!gate_ || (refused_by_.contains(*gate_) && choose_gate() != gate_)) return;
-  if (!lacks_room(*gate_)) send_blocks();
+  lacks_room(*gate_) ? set_blocks_aside() : send_blocks();
   if (!rows_.empty() || run_.now.mono_ms < next_rows_ms_ || backlog_.withholding.is_returning()) return;
   if (was_full_ || !saves_.holds_back(waits_since_ms_, run_.now.mono_ms)) send_rows();
 }
@@ -171,6 +171,15 @@ void JournalSender::send_blocks() {
       blocks_after_ = hint->sequence;
     }
     if (!is_under_way(*hint)) carrier_ ? offer_block(*hint) : send_block(*hint);
+  }
+}
+
+/// Stops at the first block that a version needs, since removals wait for that one anyway.
+void JournalSender::set_blocks_aside() {
+  if (carrier_ || !blocks_.empty() || notes_.spared.has_just_spared()) return;
+  for (const auto& hint : unsent_blocks(0, kMostBlocks).value_or(std::vector<BlockHint>())) {
+    if (!notes_.spared.set_aside(hint)) return;
+    remembered_.reset();  // it may await the block
   }
 }
 

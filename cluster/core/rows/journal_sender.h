@@ -11,6 +11,7 @@
 // place. Only what can never be taken, such as a row whose copies are damaged, lets others pass.
 //
 // A full host (upkeep/room.h) is the gate only if all near hosts in reach are full. The blocks then wait here.
+// Superseded ones are spared meanwhile, so that the removal of a file that does not fit arrives, and makes room.
 //
 // A batch waits for the end of a save (save_watch.h). While more rows are written, they gather for kGatherMs: many
 // files are written several times in a row, and go once. After a full batch, the next one waits for neither.
@@ -119,6 +120,7 @@ class JournalSender : public Uses<Run, const Ring, const OwnDisk, Backlog, Effec
   /// Whether the line to the gate takes another block now.
   bool has_free_line();
   void send_blocks();
+  void set_blocks_aside();
   void offer_block(const BlockHint& hint);
   void send_block(const BlockHint& hint);
   void send_rows();

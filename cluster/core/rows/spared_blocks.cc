@@ -35,11 +35,24 @@ bool SparedBlocks::spare(const BlockHint& entry) {
       !superseded_.has(entry.key, disk_.put_at(entry.key)))
     return false;
   keys_.insert(entry.key);
+  leave_journal(entry);
+  return true;
+}
+
+bool SparedBlocks::set_aside(const BlockHint& entry) {
+  constexpr std::int64_t kRecalledMs = 3000;  // by then the verdict knows the row that has recalled the block
+  if (!has(entry.key)) return spare(entry);
+  if (run_.now.mono_ms - recalled_ms_ < kRecalledMs || !superseded_.has(entry.key, disk_.put_at(entry.key)))
+    return false;
+  leave_journal(entry);
+  return true;
+}
+
+void SparedBlocks::leave_journal(const BlockHint& entry) {
   spared_in_ = run_.round();
   backlog_.journal_moves();
   effects_.save(run_.new_id(),
                 {.add_block_hints = {{kSpared, entry.sequence, entry.key}}, .drop_block_hints = {entry}});
-  return true;
 }
 
 /// If the save fails, the next start only sends the block once more.
@@ -49,6 +62,7 @@ void SparedBlocks::delivered(const BlockHint& entry, Batch& batch) {
 
 /// Both hints get one number, by which delivered() drops them.
 void SparedBlocks::add_recall(const BlockKey& key, Batch& batch) {
+  recalled_ms_ = run_.now.mono_ms;
   backlog_.keep_hint(batch, kJournal, key);
   batch.add_block_hints.push_back({kSpared, backlog_.last_hint_sequence(), key});
 }

@@ -7,8 +7,8 @@
 // Invariant: a block that was put here is at the near hosts, in the journal, or in this list. No row is sent while one
 // of its blocks is in the list: the block is *recalled* into the journal, and leaves both when the gate has it.
 //
-// All blocks are recalled if this host must be able to evict them, or hands its history over. If it stops roaming, they
-// go to their owners like other hints.
+// All blocks are recalled if this host must be able to evict them, or hands its history over, and a near host has room.
+// If it stops roaming, they go to their owners like other hints.
 //
 // Threading: none.
 #pragma once
@@ -34,6 +34,9 @@ class SparedBlocks : Uses<Run, const Ring, const OwnDisk, Backlog, Effects> {
   bool has_base_of(const BlockKey& key) const;
   /// Moves the entry from the journal to the list if its block is superseded. Returns whether it has done so.
   bool spare(const BlockHint& entry);
+  /// As spare(), also for a block that was recalled some seconds ago. While no near host takes the block, its entry
+  /// would hold up the removals that make room there.
+  bool set_aside(const BlockHint& entry);
   /// Whether the store may still show an entry that spare() has moved.
   bool has_just_spared() const { return spared_in_ == run_.round(); }
   /// Adds to `batch` that the gate has the block of that entry.
@@ -50,7 +53,10 @@ class SparedBlocks : Uses<Run, const Ring, const OwnDisk, Backlog, Effects> {
   void recall_all();
 
  private:
-  bool sends_all() const { return ring_.evicts() || run_.now.mono_ms < sends_all_until_ms_; }
+  bool sends_all() const {
+    return (ring_.evicts() || run_.now.mono_ms < sends_all_until_ms_) && ring_.reaches_host_with_room();
+  }
+  void leave_journal(const BlockHint& entry);
   bool may_be_here(const BlockKey& key) const {
     return disk_.put_at(key) != 0 || disk_.store.has_block(key).value_or(true);
   }
@@ -60,7 +66,7 @@ class SparedBlocks : Uses<Run, const Ring, const OwnDisk, Backlog, Effects> {
   std::set<BlockKey> keys_;      // those of the list, and perhaps some whose save has failed
   std::uint64_t spared_in_ = 0;  // the round
   std::int64_t sends_all_until_ms_ = INT64_MIN;
-  std::int64_t swept_ms_ = 0;
+  std::int64_t recalled_ms_ = 0, swept_ms_ = 0;
   std::uint64_t swept_until_ = 0;  // 0: no sweep is under way
 };
 

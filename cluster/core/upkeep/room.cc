@@ -133,17 +133,11 @@ std::optional<Error> Room::wait_for_space() {
   return Error{Errc::kBusy, "the disk is full, and this host is making space; try again in a moment"};
 }
 
-bool Room::others_have_room() const {
-  const auto has_room = [this](NodeId host) {
-    return host != run_.config.self && !ring_.placement.head().roams(host) && ring_.peers.healthy(host) &&
-           !ring_.is_full(host);
-  };
-  return !ring_.roams() && std::ranges::any_of(ring_.placement.hosts(), has_room);
-}
+bool Room::others_have_room() const { return !ring_.roams() && ring_.reaches_host_with_room(); }
 
 std::optional<Error> Room::admit(const BlockKey& key, bool may_get_space) {
   if (ring_.roams() && run_.config.reclaim_after_ms != 0) unnamed_[key] = disk_.age_ms();
-  const bool may_wait = is_nearly_short_ && (may_get_space || disk_.store.usage().late_kib >= 1024);
+  const bool may_wait = is_nearly_short_ && (may_get_space || has_late_space(disk_.store.usage()));
   if (auto busy = may_wait ? wait_for_space() : std::nullopt) return busy;
   if (!ring_.roams()) return std::nullopt;
   const auto usage = disk_.store.usage();
@@ -158,7 +152,7 @@ std::optional<Error> Room::admit(const BlockKey& key, bool may_get_space) {
   }
   if (!writes_wait_ && !syncs_) measure();
   writes_wait_ = Wait{writes_wait_ ? writes_wait_->since_ms : now_ms, now_ms};
-  const bool gets_space = (may_evict() && to_evict_bytes_ != 0 && !is_exhausted_) || usage.late_kib >= 1024;
+  const bool gets_space = (may_evict() && to_evict_bytes_ != 0 && !is_exhausted_) || has_late_space(usage);
   if (!gets_space || now_ms - writes_wait_->since_ms > kWriteWaitsMs) return std::nullopt;
   survey_ms_ = std::min(survey_ms_, now_ms + kSurveyAgainMs);
   return Error{Errc::kBusy, "the disk is nearly full, and this host is evicting files; try again in a moment"};

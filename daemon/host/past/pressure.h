@@ -11,6 +11,8 @@ namespace kinfs::daemon {
 
 using fs::PastRoom;
 
+constexpr std::uint64_t beyond(std::uint64_t bytes, std::uint64_t mark) { return bytes - std::min(bytes, mark); }
+
 /// Returns the space that the history leaves free: the store's reserve, and some seconds of fast writing.
 constexpr std::uint64_t free_margin(std::uint64_t disk_bytes) {
   constexpr std::uint64_t kLeast = 384 << 20, kMost = 4ULL << 30;

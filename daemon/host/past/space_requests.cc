@@ -14,8 +14,6 @@ constexpr std::int64_t kSpaceAnswerMs = 1000, kSpaceAskedAgainMs = 2000;
 constexpr std::int64_t kLongestCountMs = 30'000;  // then a write goes by the account as it is
 constexpr std::uint64_t kMostSpaceStep = 256 << 20;
 
-std::uint64_t excess(std::uint64_t bytes, std::uint64_t mark) { return bytes - std::min(bytes, mark); }
-
 std::uint64_t block_reserve_of(const StoreUsage& disk) { return kBlockReserves * reserve_of(disk.total_bytes); }
 
 }  // namespace
@@ -105,14 +103,14 @@ bool SpaceRequests::make_space(const StoreUsage& disk) {
   auto& demand = history_.demand();
   demand.lacking_bytes = 0;
   const auto account = node_.space();
-  const bool is_late = disk.late_kib >= 1024;
+  const bool is_late = has_late_space(disk);
   if (!account.can_erase || disk.frees_in_vain) return is_late;
   const auto now_ms = env_.mono_ms();
   const bool is_counted = account.passes >= wait_->counted_at;
   const auto protected_bytes = history_.overwrites().protected_bytes();
-  const auto all_past = excess(account.past_bytes, wait_->stuck_bytes), past = excess(all_past, protected_bytes);
-  const auto coming = excess(all_past + account.coming_bytes, protected_bytes) - past;
-  const auto lack = excess(wait_->goal_bytes, free_soon(disk));
+  const auto all_past = beyond(account.past_bytes, wait_->stuck_bytes), past = beyond(all_past, protected_bytes);
+  const auto coming = beyond(all_past + account.coming_bytes, protected_bytes) - past;
+  const auto lack = beyond(wait_->goal_bytes, free_soon(disk));
   const bool takes_protected = now_ms <= wait_->laptop_until_ms.value_or(INT64_MIN) && protected_bytes != 0 &&
                                account.spare_bytes + past + coming < slack_of(disk.total_bytes);
   const auto ready = account.spare_bytes + (takes_protected ? all_past : past);
@@ -130,7 +128,7 @@ bool SpaceRequests::make_space(const StoreUsage& disk) {
 }
 
 void SpaceRequests::look_at_peers() {
-  constexpr std::int64_t kLaptopWaitsMs = 5000;  // its rows pass a full disk before that
+  constexpr std::int64_t kLaptopWaitsMs = 5000;  // rows that need no blocks have arrived by then
   constexpr std::uint32_t kTellMs = 10'000;
   const auto allowed_ns = history_.overwrites().allowed_for_ns();
   const bool is_full = node_.is_full() && !node_.roams(node_.self());
@@ -167,10 +165,10 @@ std::uint64_t SpaceRequests::overwrite_bytes(std::uint64_t margin_quarters) cons
   // A limit that a person has set drops any version.
   if (room.bytes >= room.full_bytes || history_.overwrites().allowed_for_ns() != 0) return UINT64_MAX;
   const auto out =
-      excess(room.bytes + free_margin(room.full_bytes) / 4 * margin_quarters, history_.overwrites().protected_bytes());
+      beyond(room.bytes + free_margin(room.full_bytes) / 4 * margin_quarters, history_.overwrites().protected_bytes());
   if (!others.empty()) return out;
   const auto account = node_.space();
-  const auto past = excess(account.past_bytes, history_.overwrites().protected_bytes());
+  const auto past = beyond(account.past_bytes, history_.overwrites().protected_bytes());
   return std::min(out, free_for_programs(store_.usage(), account.spare_bytes + past));
 }
 

@@ -13,8 +13,6 @@ namespace {
 constexpr int kIndexSteps = 8;
 constexpr std::uint64_t kMostBacklog = 8192;  // a question waits until these are indexed
 
-std::uint64_t beyond(std::uint64_t bytes, std::uint64_t mark) { return bytes - std::min(bytes, mark); }
-
 std::int64_t end_of(const fs::PastVersion& record) {
   return record.received_ns == 0 ? record.went_ns : std::min(record.went_ns, record.received_ns);
 }

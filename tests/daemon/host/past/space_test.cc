@@ -331,6 +331,22 @@ TEST(FreeSpace, AFilmGivesWayThatALaptopHasMadeAndRemovedWhileItWasAway) {
   EXPECT_LT(home.world.now_us() - began_us, 20'000'000);
 }
 
+TEST(FreeSpace, ComesBackWhenALaptopRemovesAFilmThatDoesNotFit) {
+  for (const auto laptop_room_bytes : {std::optional<std::uint64_t>(), std::optional<std::uint64_t>(0)}) {
+    SmallServer home(1, PlantedBug::kNone, laptop_room_bytes, kUsualGraceS);
+    ASSERT_TRUE(home.save("film", home.noise(12 << 20), SmallServer::kTraveller));
+    home.wait(10);
+    ASSERT_TRUE(home.save("film", home.noise(40 << 20), SmallServer::kTraveller));
+    home.wait(20);
+    ASSERT_TRUE(run_to_end(home.world, home.mounts[SmallServer::kTraveller].files().unlink(fs::kRootNode, "film", {})));
+    home.files.clear();
+    home.wait(100);
+    EXPECT_FALSE(home.read(home.new_mount(), "film")) << laptop_room_bytes.has_value();
+    EXPECT_GT(home.df(), 20U << 20) << laptop_room_bytes.has_value();
+    home.save_films("new", 1, 20 << 20);
+  }
+}
+
 TEST(FreeSpace, ASaveThatALaptopHasSentInPartIsNoFreeSpace) {
   SmallServer home;
   home.save_films("plan", 1, 1 << 20);
