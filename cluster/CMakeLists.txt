@@ -35,7 +35,7 @@ add_library(kinfs_core STATIC
             core/members/inviter.cc core/members/old_shares.cc core/members/volume_table.cc core/upkeep/clones.cc
             core/admission/admission.cc core/admission/deferred_messages.cc
             core/leases/write_lender.cc core/rows/stream.cc core/network/receipts.cc core/rows/passing_files.cc
-            core/rows/shrunk_rows.cc)
+            core/rows/shrunk_rows.cc core/rows/laptop_locks.cc core/locks/recalls.cc)
 target_include_directories(kinfs_core PUBLIC ${cluster_ROOT})
 target_link_libraries(kinfs_core PUBLIC kinfs_client PRIVATE fmt::fmt spdlog::spdlog)
 

@@ -9,11 +9,13 @@
 #include <vector>
 
 #include "storage/model/key.h"
+#include "storage/model/version.h"
 
 namespace kinfs {
 
 inline constexpr std::int64_t kLockLeaseMs = 10'000;  // a lock that is not renewed for this long is free
 inline constexpr std::size_t kMaxLockRanges = 4096;   // of each list in a call
+inline constexpr std::size_t kMaxLockRows = 64;
 inline constexpr std::uint64_t kLastLockByte = std::numeric_limits<std::int64_t>::max();
 /// flock(2) locks this byte, which fcntl(2) cannot name: on Linux the two kinds of locks never meet.
 inline constexpr std::uint64_t kFlockByte = kLastLockByte + 2;
@@ -27,9 +29,9 @@ struct LockRange {
   bool operator==(const LockRange&) const = default;
 };
 
-/// All locks of a file, which no program can ask for. A mount that locks often takes this range for a moment, and
-/// grants locks by itself until its next call. Owners refuse it if another holder uses the file. It never makes them
-/// refuse a program's wish: the verdict is kUndecided, with this obstacle.
+/// All locks of a file, which no program can ask for. A mount that has this range grants locks by itself. Owners refuse
+/// it if another holder uses the file. It never makes them refuse a program's wish: the verdict is kUndecided, with this
+/// obstacle, and they recall it. A mount also names it last in `held` while it is giving other ranges up.
 inline constexpr LockRange kReservation{0, kFlockByte, true};
 
 /// A range that a program asks for. When it becomes free, the lowest ticket gets it.
@@ -45,6 +47,10 @@ struct LockCall {
     kTake = 1,   // also takes `wish`. After a refusal some owners may have given it: the next call releases it there
     kTest = 2,   // also asks whether `wish` is free
     kAwait = 3,  // as kTest, but the answer waits up to half a second for that
+    kAsk = 4,    // as kAwait, but recalls the holders in the way, and ends once these have called again
+    // The own daemon answers the other verbs, and enters no lease.
+    kListen = 5,   // waits some seconds for recalls
+    kDeliver = 6,  // on a roaming host: waits up to a second until the near hosts have `rows`; see LockResult
   };
   VolumeId volume{};
   Bytes file_id;
@@ -54,19 +60,24 @@ struct LockCall {
   LockWish wish = {};
   std::vector<LockRange> held = {};
   std::vector<LockWish> awaited = {};
+  /// On a roaming host: the row of the file, and then those of its logs. A kTake that is granted brings them here.
+  std::vector<RowKey> rows = {};
+  NodeId laptop{};  // the roaming host of the holder; its gate fills this in
+  bool waits() const { return verb == Verb::kAwait || verb == Verb::kAsk; }
   bool operator==(const LockCall&) const = default;
 };
 
 struct LockResult {
   enum class Verdict : std::uint8_t {
-    kNotShared = 0,  // other hosts take no part: this one roams, or the file is local
+    kNotShared = 0,  // other hosts take no part: the file is local, or this host roams and is offline
     kGranted = 1,    // by a majority of the owners
     kAlone = 2,      // no majority is in reach, and no owner in reach objects
-    kRefused = 3,    // another holder has `obstacle`
+    kRefused = 3,    // another holder has `obstacle`; for kDeliver: the near hosts take nothing
     kUndecided = 4,  // the owners disagree, or may not know all locks yet: ask again
   };
   Verdict verdict = Verdict::kNotShared;
   LockRange obstacle = {};
+  std::vector<std::uint64_t> recalled = {};  // for kListen: at most kMaxLockRanges holders, of any mount of this host
   bool operator==(const LockResult&) const = default;
 };
 

@@ -450,6 +450,13 @@ struct LockVote {
   std::vector<std::vector<NodeId>> groups = {};  // the file's owners in each layout of the last kLockLeaseMs
 };
 
+/// Another holder waits for this one's next call. It goes to the node that coordinated its last one, and from there to
+/// `laptop`, if that is set. Not answered.
+struct LockRecall {
+  std::uint64_t holder = 0;
+  NodeId laptop{};
+};
+
 /// Asks for a read lease (leases/lease_holder.h). A node that grants none does not answer.
 struct AskLease {
   std::vector<NodeId> circle;  // all nodes that the sender asks, ascending
@@ -490,7 +497,7 @@ using Body = std::variant<Ping, Pong, Gossip, ReadRow, ReadRowReply, ReadPage, R
                           ComparePartitions, ComparePartitionsReply, CompareItems, CompareItemsReply, SyncBlocks,
                           SyncBlocksReply, HandOver, SyncStore, SyncStoreReply, Reap, ListTrees, ListTreesReply,
                           Reclaim, ListNeeds, ListNeedsReply, LockCall, LockVote, AskLease, LeaseGrant, CheckOpenings,
-                          CheckOpeningsReply, Receipt>;
+                          CheckOpeningsReply, Receipt, LockRecall>;
 
 // The reply to each kind of question (calls.h). These are only declared.
 ReadRowReply reply_to(const ReadRow&);

@@ -37,7 +37,8 @@ Result<void> check_owner(const NodeMeta& stored, const NodeConfig& config, const
 
 /// Mounts send these by themselves, so they do not end a rest.
 bool is_routine(const Request& request) {
-  if (const auto* call = std::get_if<LockCall>(&request)) return call->verb == LockCall::Verb::kHold;
+  if (const auto* call = std::get_if<LockCall>(&request))
+    return call->verb == LockCall::Verb::kHold || call->verb == LockCall::Verb::kListen;
   return std::holds_alternative<ChangesRequest>(request) || std::holds_alternative<HoldTreesRequest>(request) ||
          std::holds_alternative<UsageRequest>(request);
 }
@@ -232,8 +233,10 @@ void Node::tick(Time now) {
   node.blocks.tick();
   node.lock_voter.tick();
   node.locks.tick();
+  node.recalls.tick();
   node.hints.tick();
   node.journal.tick();
+  node.laptop_locks.tick();
   node.outbox.tick();
   node.deferred.look_again();
   node.membership.tick();

@@ -12,6 +12,7 @@
 #include "cluster/core/leases/write_gate.h"
 #include "cluster/core/leases/write_lender.h"
 #include "cluster/core/locks/lock_coordinator.h"
+#include "cluster/core/locks/recalls.h"
 #include "cluster/core/members/bans.h"
 #include "cluster/core/members/heartbeat.h"
 #include "cluster/core/members/inviter.h"
@@ -25,6 +26,7 @@
 #include "cluster/core/rows/forward.h"
 #include "cluster/core/rows/hints.h"
 #include "cluster/core/rows/journal.h"
+#include "cluster/core/rows/laptop_locks.h"
 #include "cluster/core/rows/opening_check.h"
 #include "cluster/core/rows/outbox.h"
 #include "cluster/core/rows/put.h"
@@ -111,7 +113,9 @@ struct NodeParts : Core {
   DotReservation reservation{{run, disk, effects}};
   BackgroundSync background_sync{{run, effects}};
   LockVoter lock_voter{{run, ring}};
-  LockCoordinator locks{{run, ring, net}, lock_voter};
+  Recalls recalls{{run, net}};
+  LockCoordinator locks{{run, ring, net}, lock_voter, recalls};
+  LaptopLocks laptop_locks{{run, ring, disk, backlog, guards, effects, net}, journal};
   bool has_resumed = false;  // by Node::resume()
 };
 

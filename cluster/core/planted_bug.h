@@ -98,6 +98,8 @@ enum class PlantedBug : std::uint32_t {
   kForgetLockOwners,      // new owners grant locks without regard to the owners before them
   kLockByOneVote,         // the consent of one owner grants a lock
   kJumpLockQueue,         // a free lock goes to the first host that asks, and not to the one that has waited
+  kUnlockUnsent,          // a laptop gives a lock up before the near hosts have its file
+  kLockUnread,            // a laptop gets a lock without the rows of its file
   kAnswerBeforeHolders,   // a put is answered before the holders of leases have it
   kRelayBeforeHolders,    // a roaming host's changes are confirmed before the holders have them
   kConfirmStrangers,      // the write of a host that has granted no lease is confirmed at once

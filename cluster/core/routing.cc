@@ -13,15 +13,27 @@ struct Overloaded : F... {
 
 void take_forwarded(NodeParts& node, const Message& message, Request request) {
   if (!node.forwards_taken.first_time(message.from, message.id) && !node.run.bug(PlantedBug::kForwardTwice)) return;
-  auto* put = std::get_if<PutRequest>(&request);
   const Asker asker{false, 0, message.from, message.id, node.run.now.mono_ms + message.ttl_ms};
-  if (put == nullptr || put->has_blocks()) {
-    return node.net.answer(node.run.new_id(), asker, Error{Errc::kUnsupported, "only puts are forwarded"});
+  auto* put = std::get_if<PutRequest>(&request);
+  auto* get = std::get_if<GetRequest>(&request);
+  auto* lock = std::get_if<LockCall>(&request);
+  const bool is_of_lock =
+      (get != nullptr && get->volume == kVolumeHome) || (lock != nullptr && lock->verb <= LockCall::Verb::kAsk);
+  if (put != nullptr ? put->has_blocks() : !is_of_lock || node.ring.roams()) {
+    return node.net.answer(node.run.new_id(), asker, Error{Errc::kUnsupported, "this request cannot be forwarded"});
   }
-  if (auto error = node.admission.refusal_of_forwarded()) {
+  if (auto error = put != nullptr ? node.admission.refusal_of_forwarded() : node.admission.refusal(request)) {
     return node.net.answer(node.run.new_id(), asker, std::move(*error));
   }
-  node.puts.put(asker, std::move(*put));
+  if (put != nullptr) node.puts.put(asker, std::move(*put));
+  if (get != nullptr) node.reads.get(asker, std::move(*get));
+  if (lock != nullptr) node.locks.ask(asker, std::move(*lock));
+}
+
+void route_lock(NodeParts& node, const Asker& asker, LockCall call) {
+  if (call.verb == LockCall::Verb::kListen) return node.recalls.listen(asker);
+  if (call.verb == LockCall::Verb::kDeliver) return node.laptop_locks.deliver(asker, std::move(call));
+  node.ring.roams() ? node.laptop_locks.ask(asker, std::move(call)) : node.locks.ask(asker, std::move(call));
 }
 
 /// The coordinator and one more are a majority of three owners. So an exclusive put that an owner coordinates is taken
@@ -156,6 +168,7 @@ void serve(NodeParts& node, Message& message) {
                  [&](AskLease& b) { take(node, message, b); },
                  [&](CheckOpenings& b) { node.opening_check.answer(message, b); },
                  [&](LockCall& b) { node.locks.vote(message.from, message.id, b); },
+                 [&](LockRecall& b) { node.recalls.pass(node.run.config.self, b); },
                  [&](WriteRowsReply& b) {
                    if (b.is_taken()) node.gate.confirmed(message.id, message.from);
                    node.net.calls.deliver(message);
@@ -190,7 +203,7 @@ void route(NodeParts& node, const Asker& asker, Request request) {
                    node.gate.mount_has_asked();
                  },
                  [&](FlushRequest&) { node.stream.flush(asker); },
-                 [&](LockCall& r) { node.locks.ask(asker, std::move(r)); },
+                 [&](LockCall& r) { route_lock(node, asker, std::move(r)); },
                  [&](AdmitRequest& r) { node.membership.admit(asker, std::move(r)); },
                  [&](ChangeMemberRequest& r) {
                    if (r.change == ChangeMemberRequest::Change::kBan) return node.bans.ban(asker, r.host);

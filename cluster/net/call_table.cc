@@ -66,8 +66,8 @@ void CallTable::leave_out(std::int64_t from_ms, std::int64_t to_ms) {
   }
 }
 
-bool CallTable::has_older(std::int64_t began_ms, std::uint64_t except_id) const {
-  const auto oldest = std::ranges::find_if(calls_, [&](const auto& one) { return one.first != except_id; });
+bool CallTable::has_older(std::int64_t began_ms) const {
+  const auto oldest = std::ranges::find_if(calls_, [](const auto& one) { return !one.second->awaits_news; });
   return oldest != calls_.end() && oldest->second->began_ms <= began_ms;
 }
 

@@ -33,6 +33,7 @@ struct Call {
   std::size_t cost = 0;       // bytes of the request and its answer, at most
   bool at_home = false;       // only the own daemon can answer it
   bool is_command = false;    // about the daemon itself, so its caller hears of kBusy at once
+  bool awaits_news = false;   // it waits at the daemon while nothing happens
   bool again = false;         // refused for now, and waits to be sent again
   bool waits_for_disk = false;
   bool was_stalled = false;  // its deadline has moved since it was last sent
@@ -75,8 +76,8 @@ class CallTable {
   std::vector<std::shared_ptr<Call>> late(std::int64_t now_ms) const;
   /// Leaves this time out of the deadlines of the calls that wait for the disk.
   void leave_out(std::int64_t from_ms, std::int64_t to_ms);
-  /// Whether a call other than `except_id` began at that time or before.
-  bool has_older(std::int64_t began_ms, std::uint64_t except_id) const;
+  /// Whether a call that awaits no news began at that time or before.
+  bool has_older(std::int64_t began_ms) const;
   bool empty() const { return calls_.empty(); }
   std::size_t size() const { return calls_.size(); }
   std::uint64_t first_id() const { return calls_.begin()->first; }

@@ -23,7 +23,7 @@ namespace {
 
 constexpr std::size_t kMostCalls = 20'000;  // that wait for answers
 constexpr std::int64_t kLookMs = 200;       // how often the daemon's silence is looked at, while something waits for it
-constexpr std::int64_t kSlowLookMs = 2500;  // the same, while only a question for changes waits
+constexpr std::int64_t kSlowLookMs = 2500;  // the same, while all calls await news
 constexpr std::size_t kAgainAtALook = 8;    // of the requests that were refused for now
 
 std::optional<Error> check_key(ByteView key) {
@@ -94,11 +94,15 @@ struct LimitCheck {
   }
 };
 
+bool awaits_news(const Request& request) {
+  const auto* lock = std::get_if<LockCall>(&request);
+  return std::holds_alternative<ChangesRequest>(request) || (lock != nullptr && lock->verb == LockCall::Verb::kListen);
+}
+
 bool is_for_own_daemon(const Request& request) {
   const auto* volumes = std::get_if<VolumesRequest>(&request);
   return std::holds_alternative<AdminRequest>(request) || std::holds_alternative<ChangeMemberRequest>(request) ||
-         std::holds_alternative<ChangesRequest>(request) ||
-         (volumes != nullptr && volumes->change != VolumesRequest::Change::kNone);
+         awaits_news(request) || (volumes != nullptr && volumes->change != VolumesRequest::Change::kNone);
 }
 
 }  // namespace
@@ -169,7 +173,7 @@ Promise<Answer> SocketClient::Impl::call(Request request) {
   call->cost = answer_bytes(request);
   call->is_command = is_for_own_daemon(request);
   call->at_home = call->is_command || is_for_local_volume(request);
-  if (std::holds_alternative<ChangesRequest>(request)) follow_id_ = call->id;
+  call->awaits_news = awaits_news(request);
   const auto [now_ms, slept_ms] = awake_time();
   if (!call->at_home) used_ms_ = now_ms + slept_ms;
   call->waits_for_disk = options_.waits_for_disk && options_.waits_for_disk(request);
@@ -294,10 +298,8 @@ bool SocketClient::Impl::ask_again(Call& call, const Answer& answer) {
   return true;
 }
 
-bool SocketClient::Impl::only_follows() const { return calls_.size() == 1 && calls_.first_id() == follow_id_; }
-
 void SocketClient::Impl::arm() {
-  timer_is_slow_ = only_follows();
+  timer_is_slow_ = !calls_.has_older(INT64_MAX);
   const auto left_ms = calls_.first_deadline_ms() - awake_ms();
   const auto in_ms = std::clamp<std::int64_t>(left_ms, 1, timer_is_slow_ ? kSlowLookMs : kLookMs);
   will_wait(in_ms);
@@ -310,7 +312,7 @@ void SocketClient::Impl::arm() {
 void SocketClient::Impl::look_at_disk() {
   const auto now_ms = awake_ms();
   const auto last_ms = std::exchange(looked_at_disk_ms_, now_ms);
-  disk_.look(now_ms, calls_.has_older(now_ms - kLookMs, follow_id_));
+  disk_.look(now_ms, calls_.has_older(now_ms - kLookMs));
   if (disk_.stalls()) calls_.leave_out(last_ms, now_ms);
 }
 

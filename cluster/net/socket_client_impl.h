@@ -70,7 +70,6 @@ struct SocketClient::Impl {
   void send_those_in_turn(std::size_t most);
   void expire();
   void arm();
-  bool only_follows() const;
 
   // The I/O thread.
   void run();
@@ -111,7 +110,6 @@ struct SocketClient::Impl {
   bool output_wanted_ = false;
   bool timer_armed_ = false;
   bool timer_is_slow_ = false;
-  std::uint64_t follow_id_ = 0;           // of the last ChangesRequest, which waits at the daemon while nothing happens
   std::int64_t slept_ms_ = 0;             // AwakeTime::slept_ms, when the open calls were last known to be good
   std::atomic<std::int64_t> used_ms_{0};  // EventLoop::mono_ms() of the last call that another daemon can answer
   DiskQuestion disk_{options_.socket_path};

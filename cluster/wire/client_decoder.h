@@ -201,7 +201,10 @@ class ClientDecoder : public FieldDecoder {
   LockResult lock_result(const wire::LockResult& in) {
     require(in.verdict() <= static_cast<std::uint32_t>(LockResult::Verdict::kUndecided), "a verdict of the kind {}",
             in.verdict());
-    return {static_cast<LockResult::Verdict>(in.verdict()), lock_range(in.obstacle())};
+    length(in.recalled_size(), static_cast<int>(kMaxLockRanges), "recalls");
+    return {static_cast<LockResult::Verdict>(in.verdict()),
+            lock_range(in.obstacle()),
+            {in.recalled().begin(), in.recalled().end()}};
   }
 
   AdminRequest admin(wire::Admin& in) {

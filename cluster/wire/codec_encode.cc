@@ -41,6 +41,12 @@ void put(wire::LockCall* out, const LockCall& in) {
   put(out->mutable_wish(), in.wish);
   for (const auto& range : in.held) put(out->add_held(), range);
   for (const auto& wish : in.awaited) put(out->add_awaited(), wish);
+  for (const auto& key : in.rows) {
+    auto* row = out->add_rows();
+    row->set_partition_key(key.partition_key);
+    row->set_sort_key(key.sort_key);
+  }
+  out->set_laptop(raw(in.laptop));
 }
 
 void put(wire::Failure* out, const Error& in) {
@@ -528,6 +534,11 @@ struct BodyWriter {
   void operator()(wire::Answer* out, const LockResult& in) {
     out->mutable_lock()->set_verdict(static_cast<std::uint32_t>(in.verdict));
     put(out->mutable_lock()->mutable_obstacle(), in.obstacle);
+    for (const auto holder : in.recalled) out->mutable_lock()->add_recalled(holder);
+  }
+  void operator()(wire::NodeHeader* out, const LockRecall& in) {
+    out->mutable_lock_recall()->set_holder(in.holder);
+    out->mutable_lock_recall()->set_laptop(raw(in.laptop));
   }
   void operator()(wire::NodeHeader* out, const LockCall& in) { put(out->mutable_lock(), in); }
   void operator()(wire::NodeHeader* out, const AskLease& in) {

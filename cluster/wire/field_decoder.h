@@ -190,15 +190,19 @@ class FieldDecoder {
   }
 
   LockCall lock_call(wire::LockCall& in) {
-    require(in.verb() <= static_cast<std::uint32_t>(LockCall::Verb::kAwait), "a lock call of the kind {}", in.verb());
+    require(in.verb() <= static_cast<std::uint32_t>(LockCall::Verb::kDeliver), "a lock call of the kind {}", in.verb());
     require(in.sequence() != 0, "a lock call without a number");
     length(std::max(in.held_size(), in.awaited_size()), static_cast<int>(kMaxLockRanges), "locks");
+    length(in.rows_size(), static_cast<int>(kMaxLockRows), "rows of a lock");
     LockCall out{VolumeId{in.volume()}, key(in.mutable_file_id()), in.holder(), in.sequence()};
     if (error_) return out;
     out.verb = static_cast<LockCall::Verb>(in.verb());
     out.wish = {lock_range(in.wish().range()), in.wish().ticket()};
     for (const auto& range : in.held()) out.held.push_back(lock_range(range));
     for (const auto& wish : in.awaited()) out.awaited.push_back({lock_range(wish.range()), wish.ticket()});
+    for (auto& row : *in.mutable_rows())
+      out.rows.push_back({out.volume, key(row.mutable_partition_key()), key(row.mutable_sort_key())});
+    out.laptop = NodeId{in.laptop()};
     return out;
   }
 

@@ -63,6 +63,8 @@ class NodeDecoder : public ClientDecoder {
         return lock_call(*in.mutable_lock());
       case wire::NodeHeader::kLockVote:
         return lock_vote(in.lock_vote());
+      case wire::NodeHeader::kLockRecall:
+        return LockRecall{in.lock_recall().holder(), NodeId{in.lock_recall().laptop()}};
       default:
         return upkeep_body(in);
     }

@@ -196,7 +196,7 @@ Task<bool> Coherence::has_open_log(RowId database) {
 /// which has brought the file up to date.
 Task<LockRange> Coherence::range_between_hosts(FilePtr file, LockRange range) {
   constexpr std::size_t kWriteVersionAt = 18;
-  if (range.is_exclusive || !is_sqlite_shared_lock(range) || shared_.client.roams()) co_return range;
+  if (range.is_exclusive || !is_sqlite_shared_lock(range)) co_return range;
   const auto content = file->content();
   const auto read = co_await content->read(0, kWriteVersionAt + 1);
   const auto header = read.value_or(Bytes());
@@ -211,7 +211,28 @@ Task<Unit> Coherence::forget_row(RowId at) {
   co_return Unit{};
 }
 
+Task<Result<std::vector<RowId>>> Coherence::rows_under_lock(FilePtr file) {
+  std::vector<RowId> out;
+  if (!file->attached()) co_return out;
+  out.push_back(file->at());
+  auto names = co_await names_of(shared_.rows, file->at());
+  if (!names) co_return pass(std::move(names));
+  for (const auto& name : *names) {
+    for (const auto* suffix : {kJournalEnding, kLogEnding}) {
+      const RowId companion{name.directory, name.name + suffix};
+      const auto known = shared_.rows.known(companion);
+      const auto at = known ? row_of_file(companion, known->view) : companion;
+      out.push_back(companion);
+      if (at != companion) out.push_back(at);
+    }
+  }
+  co_return out;
+}
+
 Task<Result<Unit>> Coherence::after_locking(FilePtr file) {
+  // The daemon of a laptop may have just saved these rows, and tells of that later.
+  const bool roams = shared_.client.roams();
+  if (roams) shared_.rows.heard_of(file->at());
   // Other programs may keep writing their own ranges. Each put of these brings the file up to date too (patches.h).
   constexpr int kRounds = 3;
   for (int round = 0; round < kRounds && file->attached(); ++round) {
@@ -222,22 +243,17 @@ Task<Result<Unit>> Coherence::after_locking(FilePtr file) {
     if (*is_current) break;
   }
   const auto* inode = shared_.inodes.find(file->node());
-  if (inode == nullptr || !file->shown() || inode->cached == file->shown()->version.event) co_return Unit{};
-  const auto event = file->shown()->version.event;
-  if (kernel_ != nullptr) co_await kernel_->drop_pages(file->node());
-  if (auto* known = shared_.inodes.find(file->node())) known->cached = known->sized = event;
-  // SQLite decides by stat(2) of its logs whether the last holder has left the database half changed.
-  auto names = co_await names_of(shared_.rows, file->at());
-  if (!names) co_return pass(std::move(names));
-  for (const auto& name : *names) {
-    for (const auto* suffix : {kJournalEnding, kLogEnding}) {
-      const RowId companion{name.directory, name.name + suffix};
-      const auto known = shared_.rows.known(companion);
-      const auto at = known ? row_of_file(companion, known->view) : companion;
-      co_await forget_row(companion);
-      if (at != companion) co_await forget_row(at);
-    }
+  if (inode == nullptr || !file->shown()) co_return Unit{};
+  if (const auto event = file->shown()->version.event; inode->cached != event) {
+    if (kernel_ != nullptr) co_await kernel_->drop_pages(file->node());
+    if (auto* known = shared_.inodes.find(file->node())) known->cached = known->sized = event;
+  } else if (!roams) {
+    co_return Unit{};
   }
+  // SQLite decides by stat(2) of its logs whether the last holder has left the database half changed.
+  auto rows = co_await rows_under_lock(file);
+  if (!rows) co_return pass(std::move(rows));
+  for (std::size_t log = 1; log < rows->size(); ++log) co_await forget_row((*rows)[log]);
   co_return Unit{};
 }
 

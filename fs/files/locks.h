@@ -3,8 +3,8 @@
 //
 // Invariants:
 //  - a range enters the table after the owners have granted it and the file has been read anew; a reservation
-//    does both for all ranges, until the next tick;
-//  - a range leaves the lease after it has left the table and the file has been published, or that has failed for long;
+//    does both for all ranges. It ends with a recall, or else at the next tick, and on a laptop after a lease unused;
+//  - a range leaves the lease after it has left the table and the near hosts have the file, or that has failed for long;
 //  - once a lease may have lapsed, no lock moves the file to another version until all its locks have ended. So the
 //    writes of two hosts that both believed to hold a lock become siblings.
 //
@@ -43,6 +43,7 @@ class LockRequest {
   bool waits_;
   bool is_interrupted_ = false;
   bool has_asked_ = false;    // the owners
+  bool has_recalled_ = false;  // the holders that were in its way
   std::uint64_t ticket_ = 0;  // see LockWish
   Promise<Unit> woken_;
 };
@@ -97,21 +98,36 @@ class Locks {
     std::vector<LockRange> leased;
     Released owed = Released::kNothing;  // has left the table, and is still in `leased`
     Lease lease = Lease::kNone;
-    std::int64_t renewed_ms = 0, sure_until_ms = 0;
+    std::int64_t renewed_ms = 0, sure_until_ms = 0, used_ms = 0;
     std::optional<std::int64_t> failing_ms;  // since when the put before a release fails
     int takes = 0;                           // counts towards a reservation
     bool is_reserved = false;                // the owners hold kReservation for this mount
     bool is_taking = false;                  // any other call would release the range that is being granted
+    bool is_narrowing = false;               // ranges that were `owed` wait for the file
+    bool is_offline = false;                 // the daemon has said so since the last tick
   };
   using Locked = std::shared_ptr<LockedFile>;
 
   Locked locked(const FilePtr& file);
   bool is_sure(const LockedFile& locked) const;
   bool would_deadlock(const LockedFile& locked, const Lock& wish) const;
+  /// Returns the number of takes within one tick after which the mount asks for a reservation.
+  int takes_to_reserve() const;
+  LockCall new_call(const LockedFile& locked, LockCall::Verb verb, const LockWish& wish);
+  /// Returns the value of LockCall::rows.
+  Task<std::vector<RowKey>> rows_of(Locked locked);
   Task<Result<LockResult>> call(Locked locked, LockCall::Verb verb, LockWish wish);
+  void note_verdict(LockedFile& locked, const LockCall& call, LockResult::Verdict verdict, std::int64_t sent_ms) const;
+  /// Serves the recalls of other hosts for as long as this mount has a lease.
+  void listen();
+  Task<Unit> hear_recalls();
   Task<Result<LockOutcome>> contend(Locked locked, LockRequestPtr request);
-  /// Widens the lease and reads the file anew. The caller has the turn, as for the next two.
+  /// Widens the lease and reads the file anew. The caller has the turn, as for the next four.
   Task<Result<LockResult::Verdict>> take(Locked locked, LockWish wish);
+  /// Does the part of take() that needs the owners.
+  Task<Result<LockResult::Verdict>> take_from_owners(Locked locked, LockWish wish);
+  /// Brings the file to the near hosts. Returns whether the ranges that are `owed` may go.
+  Task<bool> hand_over(Locked locked, Released owed);
   /// Publishes the file, and narrows the lease to the table.
   Task<Unit> narrow(Locked locked);
   /// Tries to get kReservation. SQLite would otherwise wait for 14 round trips more in each transaction.
@@ -128,6 +144,7 @@ class Locks {
   FileOf file_of_;
   Keep keep_;
   std::uint64_t last_sequence_ = 0;
+  bool is_listening_ = false;
   std::map<std::uint64_t, Locked> files_;  // by node
 };
 

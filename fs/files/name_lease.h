@@ -23,6 +23,7 @@ class NameLease {
   /// Waits for the turn. Fails if no daemon answers.
   Task<Result<Unit>> take() {
     using Verdict = LockResult::Verdict;
+    if (client_.roams()) co_return Unit{};  // its puts meet no others
     call_.holder = read_be64(bytes_view(file_id(client_.next_event())));
     call_.wish = {{0, 0, true}, client_.next_hlc().value};
     for (;;) {

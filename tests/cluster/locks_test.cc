@@ -53,6 +53,32 @@ TEST(LeaseTable, OnlyTheSoleUserOfAFileReservesIt) {
   EXPECT_FALSE(table.enter(lock_call(1, 3, Verb::kTake, {kReservation}), 2000));
 }
 
+TEST(LeaseTable, RecallsAReservationForEachWishAndOtherRangesOnlyIfAsked) {
+  LeaseTable table;
+  auto of_laptop = lock_call(1, 1, Verb::kHold, {}, {kFront, kReservation});
+  of_laptop.laptop = NodeId{9};
+  table.enter(of_laptop, 0, NodeId{4});
+  const auto recalls = table.recalls(lock_call(2, 1, Verb::kTake, {kBack}), 0);
+  ASSERT_EQ(recalls.size(), 1U);
+  EXPECT_EQ(std::tuple(recalls[0].first, recalls[0].second.holder, recalls[0].second.laptop),
+            std::tuple(NodeId{4}, std::uint64_t{1}, NodeId{9}));
+  EXPECT_TRUE(table.recalls(lock_call(2, 1, Verb::kTake, {kReservation}), 0).empty());
+  table.enter(lock_call(1, 2, Verb::kHold, {}, {kFront}), 0);
+  EXPECT_TRUE(table.recalls(lock_call(2, 1, Verb::kAwait, {kFront}), 0).empty());
+  EXPECT_TRUE(table.recalls(lock_call(2, 1, Verb::kAsk, {kBack}), 0).empty());
+  EXPECT_EQ(table.recalls(lock_call(2, 1, Verb::kAsk, {kFront}), 0).size(), 1U);
+}
+
+TEST(LeaseTable, ALaptopIsTheOnlyWriterOfItsFile) {
+  LeaseTable table;
+  auto of_laptop = lock_call(1, 1, Verb::kTake, {kFront});
+  of_laptop.laptop = NodeId{9};
+  EXPECT_FALSE(table.enter(of_laptop, 0));
+  EXPECT_EQ(table.enter(lock_call(2, 1, Verb::kTake, {kBack}), 0), kFront);
+  EXPECT_FALSE(table.enter(lock_call(2, 2, Verb::kTake, {{10, 19, false}}), 0));
+  EXPECT_FALSE(table.enter(lock_call(2, 3, Verb::kTake, {{kFlockByte, kFlockByte, true}}), 0));
+}
+
 /// `votes` has a letter for each of three owners: y consents, r consents after a restart, n objects, - is silent.
 Verdict verdict_of(std::string_view votes, const std::vector<NodeId>& earlier_owners = {}) {
   const std::vector owners{NodeId{1}, NodeId{2}, NodeId{3}};

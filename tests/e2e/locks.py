@@ -46,6 +46,31 @@ class LockTest(LabTest):
         with contextlib.suppress(OSError):  # its mount may have been killed
             file.close()
 
+    def connect(self, host, timeout=60):
+        return contextlib.closing(sqlite3.connect(self.path(host, "db"), timeout=timeout, isolation_level=None))
+
+    def check_inserts(self, hosts, count):
+        def insert(host):
+            with self.connect(host) as database:
+                database.execute("create table if not exists t (host, number)")
+                for number in range(count):
+                    database.execute("insert into t values (?, ?)", (host, number))
+        on_hosts(insert, hosts)
+        with self.connect(3) as database:
+            self.assertEqual(database.execute("select count(*) from t").fetchall(), [(count * len(hosts),)])
+            self.assertEqual(database.execute("pragma integrity_check").fetchall(), [("ok",)])
+        self.lab.agree(["db"], self.folder)
+
+    def check_turns(self, turns):
+        """As HDF5 does, each host tries the lock once, just after the last one has closed the file."""
+        for turn in range(turns):
+            writes = turn % 2 == 0
+            with self.open(1 + turn % 3, flags=os.O_RDWR if writes else os.O_RDONLY) as file:
+                self.assertTrue(gets(fcntl.flock, file, LOCK_EX if writes else LOCK_SH), turn)
+                self.assertEqual(int(os.pread(file.fileno(), 8, 0) or b"0"), (turn + 1) // 2)
+                if writes:
+                    add_one(file)
+
     def check_takeover(self, host):
         held = self.open(host)
         fcntl.flock(held, LOCK_EX)
@@ -163,7 +188,7 @@ class Near(LockTest):
         self.assertTrue(gets(fcntl.lockf, two, LOCK_EX, 1, 0))
         self.assertFalse(gets(fcntl.lockf, two, LOCK_EX, 1, 1))
         one.close()
-        wait_until(lambda: gets(fcntl.lockf, two, LOCK_EX, 1, 1), 2, "the OFD lock ends")
+        self.assertTrue(gets(fcntl.lockf, two, LOCK_EX, 1, 1))
 
     def test_reservation_shows_only_real_locks(self):
         for name in ("tested", "taken"):
@@ -202,19 +227,11 @@ class Near(LockTest):
         self.assertEqual({cross(file, 1), os.WEXITSTATUS(os.waitpid(child, 0)[1])}, {0, errno.EDEADLK})
 
     def test_sqlite(self):
-        def connect(host):
-            return contextlib.closing(sqlite3.connect(self.path(host, "db"), timeout=60, isolation_level=None))
+        self.check_inserts((1, 2), 200)
 
-        def insert(host):
-            with connect(host) as database:
-                database.execute("create table if not exists t (host, number)")
-                for number in range(200):
-                    database.execute("insert into t values (?, ?)", (host, number))
-        on_hosts(insert)
-        with connect(3) as database:
-            self.assertEqual(database.execute("select count(*) from t").fetchall(), [(400,)])
-            self.assertEqual(database.execute("pragma integrity_check").fetchall(), [("ok",)])
-        self.lab.agree(["db"], self.folder)
+    def test_a_lock_ends_with_its_close(self):
+        write(self.path(1, "file"), "")
+        self.check_turns(300)
 
     def test_takeover_keeps_locks(self):
         self.check_takeover(1)
@@ -250,17 +267,72 @@ class Faults(LockTest):
         self.assertLess(time.monotonic() - began, 3 * SLACK)
 
 
-class Roaming(LockTest):
-    hosts = 2
-    options = ("--roaming",)  # host 2
+class Laptops(LockTest):
+    options = ("--roaming",)  # hosts 2 and 3
 
-    def test_locks_stay_on_the_host(self):
-        write(self.path(1, "file"), "")
-        self.lab.agree(["file"], self.folder)
-        self.assertEqual([gets(fcntl.flock, self.open(host), LOCK_EX) for host in (1, 2, 2)], [True, True, False])
+    def share(self, name, text=""):
+        write(self.path(1, name), text)
+        self.lab.hold({name: text}, self.folder, only=False)
+
+    def share_database(self, mode):
+        with self.connect(1) as database:
+            database.executescript(f"pragma journal_mode = {mode}; create table t (host, number)")
+        self.lab.hold({"db": read(self.path(1, "db"))}, self.folder)
+
+
+class Roaming(Laptops):
+    def test_locks_hold_between_a_server_and_its_laptops(self):
+        self.share("file")
+        for hosts in ((1, 2, 3), (2, 3, 1)):
+            with contextlib.ExitStack() as stack:
+                files = [stack.enter_context(self.open(host)) for host in hosts]
+                self.assertEqual([gets(fcntl.flock, file, LOCK_EX) for file in files], [True, False, False])
+
+    def test_a_lock_ends_with_its_close(self):
+        self.share("file")
+        self.check_turns(60)
+
+    def test_sqlite(self):
+        self.share_database("delete")
+        self.check_inserts((1, 2, 3), 30)
+
+    def test_a_database_with_a_log_is_open_on_one_host_at_a_time(self):
+        self.share_database("wal")
+        with self.connect(2) as first:
+            first.execute("insert into t values (2, 0)")
+            with self.connect(3, timeout=0) as second, self.assertRaisesRegex(sqlite3.OperationalError, "locked"):
+                second.execute("insert into t values (3, 0)")
+        with self.connect(3, timeout=0) as second:
+            self.assertEqual(second.execute("select * from t").fetchall(), [(2, 0)])
+        self.lab.agree(["db"], self.folder)
 
     def test_takeover_keeps_locks(self):
         self.check_takeover(2)
+
+
+class RoamingFaults(Laptops):
+    def test_an_offline_laptop_finds_that_out_once(self):
+        names = [f"file{number}" for number in range(20)]
+        for name in names:
+            self.share(name)
+        fcntl.flock(self.open(1, names[0]), LOCK_EX)
+        self.lab.cut(2)
+        self.addCleanup(self.lab.heal)
+        began = time.monotonic()
+        self.assertTrue(all(gets(fcntl.flock, self.open(2, name), LOCK_EX) for name in names))
+        self.assertLess(time.monotonic() - began, 2 * SLACK)
+        self.assertFalse(gets(fcntl.flock, self.open(2, names[0]), LOCK_EX))
+
+    def test_a_recall_does_not_wait_behind_a_video(self):
+        self.share_database("delete")
+        self.lab.kinfs(2, "limit", "--send", "500K")
+        self.addCleanup(self.lab.kinfs, 2, "limit", "--send", "off")
+        write(self.path(2, "video"), os.urandom(100 << 20))
+        with self.connect(2) as database:
+            database.execute("insert into t values (2, randomblob(50000))")
+        with self.connect(1, timeout=0) as database:
+            self.assertEqual(database.execute("select length(number) from t").fetchall(), [(50000,)])
+        self.assertNotIn("video", os.listdir(self.path(1)))
 
 
 if __name__ == "__main__":

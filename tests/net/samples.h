@@ -71,6 +71,7 @@ inline std::vector<Request> sample_requests() {
       ChangesRequest{ClientId{7}, 1, true, true},
       FlushRequest{true},
       ChangesRequest{ClientId{7}, 1ull << 60},
+      LockCall{VolumeId{1}, "file", 7, 8, LockCall::Verb::kDeliver, {}, {}, {}, {{VolumeId{1}, "a", "b"}}, NodeId{3}},
       LockCall{VolumeId{1}, "file", 7, 8, LockCall::Verb::kAwait, {{1, 2, true}, 3}, {{4, kFlockByte}}, {{{5, 6}, 9}}}};
 }
 
@@ -111,7 +112,7 @@ inline std::vector<Answer> sample_answers() {
   out.push_back(BlocksSynced{true});
   out.push_back(VolumesAre{sample_volumes()});
   out.push_back(TreesHeld{14'400'000});
-  out.push_back(LockResult{LockResult::Verdict::kUndecided, {1, 2, true}});
+  out.push_back(LockResult{LockResult::Verdict::kUndecided, {1, 2, true}, {7, 8}});
   out.push_back(Changes{1, false, {}, 0});
   out.push_back(Changes{1ull << 60, true, {{"directory", "name"}, {"", ""}}});
   return out;
@@ -237,6 +238,7 @@ inline std::vector<Message> sample_messages() {
       Reap{5, "a run", Hlc{9}, {{"k", md5("d")}, {Bytes("k\0", 2), {}}}}};
   bodies.push_back(LockCall{VolumeId{1}, "file", 7, 8});
   add_lease_and_carrier_samples(bodies);
+  bodies.push_back(LockRecall{7, NodeId{3}});
   bodies.push_back(LockVote{});
   bodies.push_back(LockVote{LockRange{}, true, {{NodeId{1}}, {NodeId{1}, NodeId{2}}}});
   for (auto& body : sample_reclaiming()) bodies.push_back(std::move(body));
@@ -357,9 +359,12 @@ struct Dump {
   std::string operator()(const LockWish& v) const { return all(v.range, v.ticket); }
   std::string operator()(const LockCall& v) const {
     return all(v.volume, v.file_id, v.holder, v.sequence, static_cast<std::uint64_t>(v.verb), v.wish, v.held,
-               v.awaited);
+               v.awaited, v.rows, v.laptop);
   }
-  std::string operator()(const LockResult& v) const { return all(static_cast<std::uint64_t>(v.verdict), v.obstacle); }
+  std::string operator()(const LockResult& v) const {
+    return all(static_cast<std::uint64_t>(v.verdict), v.obstacle, v.recalled);
+  }
+  std::string operator()(const LockRecall& v) const { return all(v.holder, v.laptop); }
   std::string operator()(const EventId& v) const {
     return all(static_cast<std::uint64_t>(v.client), v.boot, v.sequence);
   }

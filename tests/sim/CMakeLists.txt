@@ -178,6 +178,7 @@ random_runs(commits --files --power --commits SEEDS 1..60 SEARCH 1..800
             BUGS take-without-value MORE_BUGS show-unsynced)
 random_runs(locks --locks SEEDS 1..50 MORE_SEEDS 51..100 SEARCH 1..800
             BUGS forget-lock-owners lock-by-one-vote jump-lock-queue skip-renewals MORE_BUGS forget-leases take-unseen)
+random_runs(laptop_locks --locks --roaming SEEDS 1..30 MORE_SEEDS 31..100 SEARCH 1..200 BUGS unlock-unsent lock-unread)
 random_runs(all --all SEEDS 1001..1050 MORE_SEEDS 1101..1150 SEARCH 1001..2000
             BUGS drop-orphans close-early forget-reads trust-past-rights miss-linked-logs trust-clocks
                  share-local-folders skip-row-index

@@ -99,7 +99,7 @@ struct Describe {
     return fmt::format("nobody needs {} blocks of {}", r.blocks.hashes.size(), r.blocks.file_id);
   }
   std::string operator()(const LockCall& c) const {
-    constexpr std::array kVerbs{"hold", "take", "test", "await"};
+    constexpr std::array kVerbs{"hold", "take", "test", "await", "ask", "listen", "deliver"};
     return fmt::format("lock call {} of {:x}: {}, with {} held and {} awaited", c.sequence, c.holder,
                        kVerbs.at(static_cast<std::size_t>(c.verb)), c.held.size(), c.awaited.size());
   }
@@ -114,6 +114,7 @@ struct Describe {
   }
   std::string operator()(const cluster::Receipt& v) const { return fmt::format("receipt after {} ms", v.waited_ms); }
   std::string operator()(const cluster::LeaseGrant& v) const { return fmt::format("lease of term {}", v.term); }
+  std::string operator()(const cluster::LockRecall& v) const { return fmt::format("recalls {:x}", v.holder); }
   std::string operator()(const cluster::LockVote& v) const {
     return fmt::format("{}{}", v.obstacle ? "objects" : "consents", v.remembers ? "" : ", after a restart");
   }

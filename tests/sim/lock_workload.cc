@@ -35,13 +35,18 @@ class LockRun {
     std::uint64_t node;
     bool is_granted = false, holds = false;
     int passes = 0;
-    bool is_sure() const { return !mount->client().is_dead() && mount->client().unsure_locks() == doubts; }
+    bool is_sure() const {
+      const auto& client = mount->client();
+      return !client.is_dead() && client.unsure_locks() == doubts && client.offline_until_us() < asked_us;
+    }
   };
   void mount(std::size_t host);
   Task<Unit> program(SimMount* mount, std::uint32_t pid);
   Task<Unit> take_turn(SimMount* mount, SimMount::Open file, std::uint32_t pid);
   Task<Unit> count(SimMount* mount, std::uint64_t handle, std::size_t record, bool adds);
   void check_grant(const Tenure& granted);
+  Task<Unit> note_step(SimMount* mount, std::uint64_t handle);
+  void check_steps();
   bool had_majorities() const;
   void pass_time(std::int64_t least_ms, std::int64_t most_ms) {
     world_.run_until(world_.now_us() + 1000 * world_.between(least_ms, most_ms));
@@ -58,6 +63,8 @@ class LockRun {
   std::vector<std::unique_ptr<SimMount>> mounts_;
   std::list<Tenure> tenures_;
   std::array<std::uint64_t, 3> counted_{};
+  std::uint64_t last_step_ = 0;
+  std::vector<Bytes> steps_;  // that programs have written
   std::size_t programs_ = 0;  // that run
   std::size_t joined_ = 1;
   bool has_left_ = false;
@@ -73,16 +80,21 @@ void LockRun::mount(std::size_t host) {
   }
 }
 
-/// The first programs of all hosts create the file at the same time.
+/// The first programs of all near hosts create the file at the same time.
 Task<Unit> LockRun::program(SimMount* mount, std::uint32_t pid) {
   const fs::OpenFlags flags{.read = true, .write = true};
   const fs::Caller caller{0, 0, pid};
   const auto goes_on = [&] { return world_.now_us() < kLockingUs && !mount->client().is_dead(); };
   while (goes_on()) {
     co_await rest(world_, std::int64_t{100'000} * pid);
-    const auto created = co_await mount->files().create(fs::kRootNode, "counters", 0644, flags, caller);
-    if (!created) continue;
-    const SimMount::Open file{created->found.attr.node, created->opened.handle};
+    SimMount::Open file;
+    if (mount->client().roams()) {
+      const auto opened = co_await mount->open(fs::kRootNode, "counters", flags, caller);
+      file = opened.value_or(file);
+    } else if (const auto created = co_await mount->files().create(fs::kRootNode, "counters", 0644, flags, caller)) {
+      file = {created->found.attr.node, created->opened.handle};
+    }
+    if (file.node == 0) continue;
     while (goes_on() && world_.chance() < 0.95) co_await take_turn(mount, file, pid);
     (void)co_await mount->files().flush(file.handle);
     mount->files().release(file.handle);
@@ -138,7 +150,36 @@ Task<Unit> LockRun::count(SimMount* mount, std::uint64_t handle, std::size_t rec
   append_be64(next, value + 1);
   const auto written = co_await mount->files().write(handle, record * kCounterBytes, std::move(next), false);
   if (written && !mount->client().is_dead()) counted_[record] = value + 1;
+  if (world_.may_roam() && !has_records_) co_await note_step(mount, handle);
   co_return Unit{};
+}
+
+/// Writes a new number into the first free place after the counters. Hosts that are cut off choose the same place.
+Task<Unit> LockRun::note_step(SimMount* mount, std::uint64_t handle) {
+  const auto content = co_await mount->files().read(handle, 0, 1 << 20);
+  if (!content) co_return Unit{};
+  const auto step = fmt::format("<{:06}>", ++last_step_);
+  const auto at = std::max(content->size(), counted_.size() * kCounterBytes);
+  const auto written = co_await mount->files().write(handle, at, step, false);
+  if (written && !mount->client().is_dead()) steps_.push_back(step);
+  co_return Unit{};
+}
+
+void LockRun::check_steps() {
+  const bool was_whole = had_majorities();
+  pass_time(70'000, 70'000);  // for a comparison
+  auto& reader = *mounts_.emplace_back(std::make_unique<SimMount>(
+      world_, 0, [](const RowKey&, const Row&) {}, mounts_.size()));
+  Bytes all;
+  std::size_t versions = 0;
+  for (const auto& one : run_to_end(world_, reader.list(fs::kRootNode)).value_or(std::vector<fs::Listed>())) {
+    if (!one.name.starts_with("counters")) continue;
+    ++versions;
+    all += run_to_end(world_, reader.read(fs::kRootNode, one.name, {})).value_or(Bytes());
+  }
+  if (was_whole && versions != 1) world_.complaints.insert(fmt::format("the counters have {} versions", versions));
+  const auto lost = std::ranges::find_if(steps_, [&](const Bytes& step) { return all.find(step) == Bytes::npos; });
+  if (lost != steps_.end()) world_.complaints.insert("no version has step " + *lost);
 }
 
 void LockRun::check_grant(const Tenure& granted) {
@@ -164,7 +205,9 @@ void LockRun::check_grant(const Tenure& granted) {
 bool LockRun::had_majorities() const {
   const auto counters = world_.counters();
   return counters.degraded_reads + counters.degraded_puts == 0 && std::ranges::all_of(mounts_, [](const auto& mount) {
-           return mount->client().is_dead() || mount->client().unsure_locks() + mount->unsure_puts() == 0;
+           const auto& client = mount->client();
+           const auto doubts = client.unsure_locks() + (client.roams() ? 0 : client.unsure_puts());
+           return client.offline_until_us() < 0 && (client.is_dead() || doubts == 0);
          });
 }
 
@@ -248,6 +291,7 @@ RunResult LockRun::run() {
   if (faults_ == LockFaults::kNone && (!had_majorities() || result_.lines == 0)) {
     world_.complaints.insert("no majority was found, although nothing has failed");
   }
+  if (world_.may_roam()) check_steps();
   for (const auto& mount : mounts_) mount->die();
   pass_time(4000, 4000);  // the last calls end
   result_.violations.assign(world_.complaints.begin(), world_.complaints.end());
@@ -261,10 +305,15 @@ RunResult LockRun::run() {
 }  // namespace
 
 RunResult run_locks(const RunOptions& options) {
-  const auto faults = options.members ? LockFaults::kMembers : static_cast<LockFaults>(options.seed / 2 % 4);
+  const auto kind = options.seed / 2 % (options.roaming ? 3 : 4);
+  const auto faults = options.members ? LockFaults::kMembers : static_cast<LockFaults>(kind);
   WorldOptions world;
   world.seed = options.seed;
   world.hosts = std::array<std::size_t, 5>{3, 2, 3, 4, 5}[options.seed % 5];
+  if (options.roaming) {
+    world.roaming = std::min<std::size_t>(2, world.hosts - 1);
+    world.roaming_line_us = options.seed % 7 < 3 ? 10'000 : 0;
+  }
   world.bug = options.bug;
   world.leases = options.takes_leases();
   world.trace = options.trace;

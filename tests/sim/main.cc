@@ -151,6 +151,8 @@ const std::map<std::string, PlantedBug> kBugs{
     {"forget-lock-owners", PlantedBug::kForgetLockOwners},
     {"lock-by-one-vote", PlantedBug::kLockByOneVote},
     {"jump-lock-queue", PlantedBug::kJumpLockQueue},
+    {"unlock-unsent", PlantedBug::kUnlockUnsent},
+    {"lock-unread", PlantedBug::kLockUnread},
     {"answer-before-holders", PlantedBug::kAnswerBeforeHolders},
     {"relay-before-holders", PlantedBug::kRelayBeforeHolders},
     {"confirm-strangers", PlantedBug::kConfirmStrangers},
@@ -442,7 +444,7 @@ void add_kinds_of_runs(CLI::App& app, RunOptions& options) {
   app.add_flag("--members", options.members, "hosts join and leave in each run, not in a quarter of them");
   auto* files =
       app.add_flag("--files", options.files, "programs work with files in mounts, instead of clients with rows");
-  app.add_flag("--roaming", options.roaming, "with --files: hosts roam in each run, not in two of five")->needs(files);
+  app.add_flag("--roaming", options.roaming, "with --files or --locks: hosts roam in each run");
   app.add_flag("--days", options.days, "with --files: only the last part of each run, two days apart")->needs(files);
   app.add_flag("--power", options.power, "with --files: large files, power cuts and long absences")->needs(files);
   app.add_flag("--commits", options.commits, "with --power: cuts in the middle of fsyncs")->needs("--power");

@@ -62,7 +62,9 @@ NodeId MountClient::host_id() const {
 
 Task<cluster::Answer> MountClient::ask(cluster::Request request) {
   const auto until_us = world_.now_us() + kPatienceUs;
-  const bool follows = std::holds_alternative<cluster::ChangesRequest>(request);
+  const auto* lock = std::get_if<LockCall>(&request);
+  const bool follows = std::holds_alternative<cluster::ChangesRequest>(request) ||
+                       (lock != nullptr && lock->verb == LockCall::Verb::kListen);
   if (world_.bug() == kShareLocalFolders && is_for_local_volume(request)) *volume_in(request) = kVolumeHome;
   const bool is_local = is_for_local_volume(request);
   bool tried_before = false;
@@ -151,11 +153,17 @@ Task<Result<LockResult>> MountClient::lock(Bytes partition_key, LockCall call) {
   if (world_.bug() == PlantedBug::kSkipRenewals && call.verb == LockCall::Verb::kHold && !call.held.empty()) {
     co_return LockResult{LockResult::Verdict::kGranted};
   }
+  if (call.verb == LockCall::Verb::kListen) {
+    if (is_unmounted_) co_return LockResult{};
+    co_return co_await RequestClient::lock(std::move(partition_key), std::move(call));
+  }
   const auto has_ended = std::make_shared<bool>(false);
   world_.after(kLockLeaseMs * 1000 / 2, [this, has_ended] { unsure_locks_ += !*has_ended; });
   auto result = co_await RequestClient::lock(std::move(partition_key), std::move(call));
   *has_ended = true;
-  unsure_locks_ += !result || result->verdict == LockResult::Verdict::kAlone;
+  const bool is_offline = result && result->verdict == LockResult::Verdict::kNotShared;
+  unsure_locks_ += !result || result->verdict == LockResult::Verdict::kAlone || is_offline;
+  if (is_offline) offline_until_us_ = world_.now_us() + kMountTickUs;
   co_return result;
 }
 

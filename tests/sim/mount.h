@@ -72,6 +72,8 @@ class MountClient : public cluster::QueueClient {
   void delay_changes(std::int64_t until_us) { hears_from_us_ = until_us; }
   /// Counts the lock calls that reached too few owners, or had no answer for half a lease.
   std::uint64_t unsure_locks() const { return unsure_locks_; }
+  /// Until then the mount of a laptop may grant locks without a call, because it has learnt that it is offline.
+  std::int64_t offline_until_us() const { return offline_until_us_; }
 
  private:
   /// Fails with kTimeout if no host answers within the time that a system call waits.
@@ -94,7 +96,7 @@ class MountClient : public cluster::QueueClient {
   LocalHost* local_ = nullptr;
   MountBugs bugs_{world_.bug()};
   std::uint64_t unsure_puts_ = 0, unsure_locks_ = 0, unsure_reads_ = 0, detours_ = 0, puts_ahead_ = 0;
-  std::int64_t hears_from_us_ = 0;
+  std::int64_t hears_from_us_ = 0, offline_until_us_ = -1;
   std::uint64_t losses_ = 0;  // World::losses() at the last put ahead
   bool is_unmounted_ = false;
   bool is_dead_ = false;

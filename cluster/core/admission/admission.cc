@@ -18,8 +18,10 @@ Membership::Serving Admission::serving(const Message& message) const {
   if (is_one_of<WriteRows, HandOver, WriteBlock, SyncBlocks, SyncStore>(body)) {
     return membership_.serves_write(message.layout);
   }
+  const auto* forward = std::get_if<Forward>(&body);
   const bool shows_data =
-      is_one_of<ReadBlock, ComparePartitions, CompareItems, ListTrees, ListNeeds, LockCall, CheckOpenings>(body);
+      is_one_of<ReadBlock, ComparePartitions, CompareItems, ListTrees, ListNeeds, LockCall, CheckOpenings>(body) ||
+      (forward != nullptr && !std::holds_alternative<PutRequest>(forward->request));
   return shows_data && !membership_.shows_to(message.from) ? Membership::Serving::kRefuse : Membership::Serving::kServe;
 }
 

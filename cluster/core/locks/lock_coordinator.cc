@@ -12,7 +12,7 @@ constexpr std::int64_t kRepeatLockCallMs = 200;
 
 void LockCoordinator::ask(const Asker& asker, LockCall call) {
   const auto id = run_.new_id();
-  if (ring_.roams()) return net_.answer(id, asker, LockResult{});
+  call.laptop = asker.local ? NodeId{} : asker.node;
   if (polls_.size() >= run_.config.max_under_way) {
     return net_.answer(id, asker, Error{Errc::kBusy, "this host has too many lock calls under way; try again"});
   }
@@ -46,6 +46,7 @@ void LockCoordinator::vote(NodeId from, std::uint64_t id, const LockCall& call) 
       net_.send(run_.new_id(), ballot.to, ballot.id, run_.config.request_timeout_ms, std::move(ballot.vote));
     }
   }
+  for (const auto& [via, recall] : voter_.recalls(call)) recalls_.pass(via, recall);
 }
 
 void LockCoordinator::voted(std::uint64_t id, NodeId from, LockVote vote) {
@@ -68,7 +69,7 @@ bool LockCoordinator::settle(Poll& poll) {
   }
   if (!result) return false;
   const bool is_free = result->verdict == Verdict::kGranted || result->verdict == Verdict::kAlone;
-  if (!is_free && poll.call.verb == LockCall::Verb::kAwait && age_ms < kLockAwaitMs) return false;
+  if (!is_free && poll.call.waits() && age_ms < kLockAwaitMs) return false;
   net_.answer(run_.new_id(), *poll.asker, *result);
   poll.asker.reset();
   return is_final;

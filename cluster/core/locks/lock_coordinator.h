@@ -1,5 +1,6 @@
-// Brings a client's lock call to the owners of the file's id, and answers with the result of their votes (tally.h).
-// It keeps nothing between calls, so a mount whose daemon dies renews its locks through any other.
+// Brings the lock call of a client, or of a laptop, to the owners of the file's id, and answers with the result of
+// their votes (tally.h). It keeps nothing between calls, so a mount whose daemon dies renews its locks through any
+// other.
 //
 // Threading: none.
 #pragma once
@@ -10,6 +11,7 @@
 #include <vector>
 
 #include "cluster/core/locks/lock_voter.h"
+#include "cluster/core/locks/recalls.h"
 #include "cluster/core/locks/tally.h"
 #include "cluster/core/network/network.h"
 
@@ -17,7 +19,7 @@ namespace kinfs::cluster {
 
 class LockCoordinator : Uses<Run, const Ring, Network> {
  public:
-  LockCoordinator(Uses shared, LockVoter& voter) : Uses(shared), voter_(voter) {}
+  LockCoordinator(Uses shared, LockVoter& voter, Recalls& recalls) : Uses(shared), voter_(voter), recalls_(recalls) {}
 
   /// Answers with a LockResult, or with kBusy if too many calls are under way.
   void ask(const Asker& asker, LockCall call);
@@ -41,6 +43,7 @@ class LockCoordinator : Uses<Run, const Ring, Network> {
   bool settle(Poll& poll);
 
   LockVoter& voter_;
+  Recalls& recalls_;
   std::map<std::uint64_t, Poll> polls_;  // by the id of their messages
 };
 

@@ -38,14 +38,20 @@ std::vector<LockVoter::Ballot> LockVoter::vote(NodeId from, std::uint64_t id, co
   note_layouts();
   const auto free = consent(call);
   std::vector<Ballot> out{{from, id, free}};
-  const auto obstacle = out.front().vote.obstacle = leases_.enter(call, now_ms);
+  const auto obstacle = out.front().vote.obstacle = leases_.enter(call, now_ms, from);
+  if (obstacle && call.waits()) {
+    auto& waiting = waiting_[{from, id}] = {call, now_ms + kLockAwaitMs};
+    for (const auto& [via, recall] : recalls(call)) waiting.asked.insert(recall.holder);
+  }
+  for (auto& [asker, waiting] : waiting_) waiting.asked.erase(call.holder);
   std::erase_if(waiting_, [&](const auto& one) {
     const auto& other = one.second.call;
-    if (other.volume != call.volume || other.file_id != call.file_id || leases_.obstacle(other, now_ms)) return false;
+    if (other.volume != call.volume || other.file_id != call.file_id) return false;
+    const bool is_answered = other.verb == LockCall::Verb::kAsk && one.second.asked.empty();
+    if (!is_answered && leases_.obstacle(other, now_ms)) return false;
     out.push_back({one.first.first, one.first.second, free});
     return true;
   });
-  if (obstacle && call.verb == LockCall::Verb::kAwait) waiting_[{from, id}] = {call, now_ms + kLockAwaitMs};
   return out;
 }
 

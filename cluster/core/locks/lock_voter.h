@@ -9,6 +9,7 @@
 #include <map>
 #include <memory>
 #include <optional>
+#include <set>
 #include <utility>
 #include <vector>
 
@@ -31,14 +32,19 @@ class LockVoter : Uses<const Run, const Ring> {
     std::uint64_t id = 0;
     LockVote vote;
   };
-  /// Returns the vote on `call`, and new votes for the waiting calls whose ranges it has freed.
+  /// Returns the vote on `call`, and new votes for the calls whose wait it has ended.
   std::vector<Ballot> vote(NodeId from, std::uint64_t id, const LockCall& call);
+  /// See LeaseTable::recalls().
+  std::vector<std::pair<NodeId, LockRecall>> recalls(const LockCall& call) const {
+    return leases_.recalls(call, run_.now.mono_ms);
+  }
   void tick();
 
  private:
   struct Waiting {
     LockCall call;
     std::int64_t until_ms = 0;
+    std::set<std::uint64_t> asked = {};  // for kAsk: the holders that have not called since
   };
   struct RecentLayout {
     std::shared_ptr<const Layout> layout;

@@ -31,8 +31,9 @@ void Sender::note_traffic(NodeId peer, const Body& body) {
     peers_.probe_soon(peer);
   // A host compares as soon as it has room again.
   if (is_one_of<ComparePartitions>(body) && peers_.is_full(peer)) peers_.probe_soon(peer);
-  if (is_one_of<ReadRow, ReadPage, WriteRows, HandOver, WriteBlock, ReadBlock, SyncBlocks, Forward, CompareItems>(
-          body)) {
+  const auto* forward = std::get_if<Forward>(&body);
+  if (is_one_of<ReadRow, ReadPage, WriteRows, HandOver, WriteBlock, ReadBlock, SyncBlocks, CompareItems>(body) ||
+      (forward != nullptr && !std::holds_alternative<LockCall>(forward->request))) {
     run_.rest.work(run_.now.mono_ms);
   } else if (!is_one_of<Ping, Pong, Gossip>(body)) {
     run_.tick_soon();
@@ -56,7 +57,7 @@ void Sender::send(std::uint64_t origin, NodeId to, std::uint64_t id, std::uint32
 }
 
 Message Sender::stamped(Message message) {
-  const bool is_question = !is_answer(message.body) && !is_one_of<Ping, Reap, Reclaim>(message.body);
+  const bool is_question = !is_answer(message.body) && !is_one_of<Ping, Reap, Reclaim, LockRecall>(message.body);
   if (is_question && !run_.bug(PlantedBug::kAwaitSilently)) peers_.awaits(message.to, run_.now);
   ring_.bans.stamp(message);
   // The other messages stay plain, so that each release finds the format in them.

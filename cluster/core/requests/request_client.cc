@@ -174,7 +174,6 @@ Task<Result<Changes>> RequestClient::changes(std::uint64_t after, bool wants_lea
 }
 
 Task<Result<LockResult>> RequestClient::lock(Bytes, LockCall call) {
-  if (roams()) co_return LockResult{};
   Request request = std::move(call);
   co_return part_of<LockResult>(co_await ask(std::move(request)));
 }

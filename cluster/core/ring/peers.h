@@ -43,6 +43,8 @@ class Peers {
   bool is_member(NodeId node) const { return peers_.contains(node) || node == self_; }
   /// Whether a peer has not answered for `ms`.
   bool is_away_for(NodeId node, std::int64_t ms) const;
+  /// Time::real_ms() of the last message of a peer; negative if none has come.
+  std::int64_t heard_ms(NodeId node) const { return peers_.contains(node) ? peers_.at(node).heard_ms : -1; }
   /// Rows and blocks that the healthy peers have for this node, as they said last.
   std::uint64_t owed() const;
   /// The sum of Pong::owes of the healthy peers.

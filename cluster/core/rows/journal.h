@@ -23,6 +23,10 @@ class Journal : Uses<Run, const Ring, const OwnDisk, Backlog, Effects, Network> 
   SparedBlocks& spared() { return spared_; }
   LeftEntries& left() { return left_; }
   ShrunkRows& shrunk() { return shrunk_; }
+  /// See JournalSender::hurry(), and the two calls after it.
+  void hurry(const std::vector<RowKey>& rows) { home_.hurry(rows); }
+  bool is_hurried(const RowKey& row) const { return home_.is_hurried(row); }
+  std::int64_t held_for_ms() const { return home_.held_for_ms(); }
   void tick();
   /// Whether nothing is under way, and nothing can be sent.
   bool idle() const;

@@ -115,7 +115,28 @@ std::optional<NodeId> JournalSender::choose_gate() const {
 
 CallTerms JournalSender::terms() const { return {.least_wait_ms = patience_ms_}; }
 
+void JournalSender::hurry(const std::vector<RowKey>& rows) {
+  next_rows_ms_ = 0;
+  // The data of a removed file may live on in another one.
+  if (rows.empty() || !disk_.row(rows.front()).value_or(Row()).is_live()) return;
+  for (const auto& row : rows) {
+    if (disk_.store.has_hint(kJournal, row)) hurried_[row] = {rows.front()};
+  }
+  if (!hurried_.empty()) passing_after_ = 0;
+}
+
+/// The removal of a log follows its database.
+bool JournalSender::is_hurried(const Put& put) const {
+  return std::ranges::any_of(put.hints, [&](const Hint& hint) {
+    const auto one = hurried_.find(hint.key);
+    return one != hurried_.end() &&
+           (!put.is_removal || one->second.file == hint.key || !disk_.store.has_hint(kJournal, one->second.file));
+  });
+}
+
 void JournalSender::tick() {
+  const auto has_gone = [this](const auto& one) { return !disk_.store.has_hint(kJournal, one.first); };
+  if (std::erase_if(hurried_, has_gone) != 0) passing_after_ = 0;
   // The store shows these entries until the next tick, which the save asks for.
   if (!drops_.empty() && run_.now.mono_ms >= drop_by_ms_) return save_drops();
   if (!ring_.roams() || disk_.store.hint_count(kJournal) == 0) {
@@ -246,7 +267,7 @@ void JournalSender::send_rows() {
   if (page->empty() && openings_.empty() && !keeps_entries() && notes_.left.empty()) row_cursor_ = {};
   if (held == 0) held_since_ms_ = 0;
   if (held != 0 && held_since_ms_ == 0) held_since_ms_ = run_.now.mono_ms;
-  if (held != 0 && part.hints.empty() && run_.now.mono_ms - held_since_ms_ >= kMostHoldMs)
+  if (held != 0 && part.hints.empty() && (held_for_ms() >= kMostHoldMs || !hurried_.empty()))
     take_passing(held, limit, part);
   if (held != 0 && !remembered_ && rows_after_ == 0 && page->size() < limit &&
       page->back().sequence < notes_.left.first())
@@ -272,8 +293,12 @@ void JournalSender::send_rows() {
       if (!carrier_) notes_.shrunk.note_sent({write.volume, write.partition_key, sort_key}, row);
     }
   }
+  for (auto& [key, one] : hurried_) {
+    const auto hint = std::ranges::find(part.hints, key, &Hint::key);
+    one.is_sent = !is_remembered && hint != part.hints.end() && hint->sequence != kAhead;
+  }
   was_full_ = is_full(part);
-  next_rows_ms_ = run_.now.mono_ms + (was_full_ ? 0 : kGatherMs);
+  next_rows_ms_ = run_.now.mono_ms + (was_full_ || !hurried_.empty() ? 0 : kGatherMs);
   last_row_bytes_ = part.bytes;
   HandOver rows{.writes = std::move(part.writes), .sync = true, .relay = !carrier_, .carry = carrier_.has_value()};
   net_.calls.ask(rows_, gate_.value(), std::move(rows), terms(),
@@ -462,7 +487,7 @@ void JournalSender::take_passing(std::uint64_t held, std::size_t limit, Part& pa
     const auto is_guard = [&](const auto& row) {
       return backlog_.withholding.guards({put.write.volume, put.write.partition_key, row.first}, row.second);
     };
-    if (put.is_removal && std::ranges::any_of(put.write.rows, is_guard)) return;
+    if (put.is_removal && std::ranges::any_of(put.write.rows, is_guard) && !is_hurried(put)) return;
     let_pass(std::move(put), most_blocks, part, looks);
     if (part.hints.empty()) passing_after_ = page[at - 1].sequence;
   }
@@ -473,7 +498,9 @@ void JournalSender::let_pass(Put put, std::size_t most_blocks, Part& part, std::
   const auto is_in_unit = [&](const auto& row) {
     return rule != nullptr && rule->is_in_unit({put.write.volume, put.write.partition_key, row.first}, row.second);
   };
-  if (put.is_removal || std::ranges::any_of(put.write.rows, is_in_unit)) return;
+  const bool is_urgent = is_hurried(put);
+  if (!is_urgent && (put.is_removal || held_for_ms() < kMostHoldMs || std::ranges::any_of(put.write.rows, is_in_unit)))
+    return;
   std::vector<BlockHint> unsent;
   const bool has_sent_blocks = !notes_.left.empty() && unsent_blocks(0, 1).value_or(std::vector<BlockHint>(1)).empty();
   for (const auto& [sort_key, row] : put.write.rows) {
@@ -483,7 +510,7 @@ void JournalSender::let_pass(Put put, std::size_t most_blocks, Part& part, std::
     std::ranges::copy_if(*entries, std::back_inserter(unsent),
                          [this](const BlockHint& one) { return !is_confirmed(one.sequence); });
   }
-  if (unsent.size() > most_blocks || lacks_blocks(put, /*awaits_journal=*/unsent.empty())) return;
+  if ((unsent.size() > most_blocks && !is_urgent) || lacks_blocks(put, /*awaits_journal=*/unsent.empty())) return;
   if (unsent.empty()) return take(std::move(put), part);
   passing_.add({put.hints.front().sequence, put.hints.back().sequence}, std::move(unsent));
 }
@@ -516,6 +543,7 @@ void JournalSender::rows_answered(const std::vector<Hint>& hints, const std::vec
     if (is_unopened) openings_.add(hints[i]);
     stays ? row_cursor_.done(hints[i].sequence) : drops_.drop_hints.push_back(hints[i]);
   }
+  if (std::erase_if(hurried_, [](const auto& one) { return one.second.is_sent; }) != 0) passing_after_ = 0;
   most_rows_ = most_rows_ * 2 >= kMostRows ? 0 : most_rows_ * 2;
   delivered();
   save_drops();

@@ -31,6 +31,7 @@
 // A large file must not hold up all else: after kMostHoldMs, puts with few unsent blocks or none go first, each after
 // its own blocks (passing_files.h). Removals never do, or the near hosts would have neither the old data nor its new
 // form, as after `gzip`. Nor do the files of repositories and databases: a branch of git must follow its pack.
+// A file whose lock is to be given up passes at once, with its logs.
 #pragma once
 
 #include <cstdint>
@@ -71,6 +72,12 @@ class JournalSender : public Uses<Run, const Ring, const OwnDisk, Backlog, Effec
   /// Whether the receiver has answered for all entries.
   bool has_sent_all() const;
   bool has_sent_block(std::uint64_t sequence) const { return block_cursor_.is_done(sequence); }
+  /// Sends the row of a locked file and those of its logs, which follow it in `rows`, as soon as it can.
+  void hurry(const std::vector<RowKey>& rows);
+  /// Whether the gate may still lack the state that this row had at the last hurry().
+  bool is_hurried(const RowKey& row) const { return hurried_.contains(row); }
+  /// Returns the time for which rows have been waiting for blocks.
+  std::int64_t held_for_ms() const { return held_since_ms_ == 0 ? 0 : run_.now.mono_ms - held_since_ms_; }
   /// Returns the gate if blocks have been waiting for it for some time.
   std::optional<NodeId> slow_gate() const;
   /// Entries have returned to places that this sender may have passed (withholding.h, left_entries.h).
@@ -109,6 +116,10 @@ class JournalSender : public Uses<Run, const Ring, const OwnDisk, Backlog, Effec
     std::set<RowKey> unopened;
     std::set<BlockKey> awaited;  // the blocks of that moment that the receiver has not confirmed yet
   };
+  struct Hurried {
+    RowKey file;           // the row itself, or the one whose log it is
+    bool is_sent = false;  // the message under way has it
+  };
   /// These return the entries that are still to be sent, as Reader::hints does.
   Result<std::vector<Hint>> unsent_rows(std::uint64_t after, std::size_t limit) const;
   Result<std::vector<BlockHint>> unsent_blocks(std::uint64_t after, std::size_t limit) const;
@@ -145,6 +156,7 @@ class JournalSender : public Uses<Run, const Ring, const OwnDisk, Backlog, Effec
   void take_passing(std::uint64_t held, std::size_t limit, Part& part);
   /// Adds `put` to `part` if it may pass now, or to passing_ if its blocks may. Adds its lookups to `looks`.
   void let_pass(Put put, std::size_t most_blocks, Part& part, std::size_t& looks);
+  bool is_hurried(const Put& put) const;
   /// Whether the put waits for blocks that do not stand before it: spared ones, or those that are left to another host.
   /// `awaits_journal`: the blocks in the journal count too.
   bool lacks_blocks(const Put& put, bool awaits_journal);
@@ -183,6 +195,7 @@ class JournalSender : public Uses<Run, const Ring, const OwnDisk, Backlog, Effec
   std::int64_t block_sent_ms_ = 0;  // the last one
   std::int64_t block_took_ms_ = 0;  // the last one that has arrived
   PassingFiles passing_;
+  std::map<RowKey, Hurried> hurried_;
   std::size_t last_row_bytes_ = 0;   // of the last batch
   bool was_full_ = false;            // the last batch
   std::uint64_t passing_after_ = 0;  // no row up to this one may pass others
