@@ -2,7 +2,7 @@
 
 #include <cerrno>
 
-#include "cluster/net/socket_client_impl.h"
+#include "cluster/net/socket_client.h"
 
 namespace kinfs::cluster {
 

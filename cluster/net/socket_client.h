@@ -113,4 +113,7 @@ T wait_for(std::mutex& strand, Task<T> task) {
   return std::move(*value);
 }
 
+/// Returns a connected, non-blocking socket.
+Result<int> connect_to(const std::string& path);
+
 }  // namespace kinfs::cluster

@@ -149,7 +149,4 @@ struct SocketClient::Impl {
   std::thread thread_;
 };
 
-/// Returns a connected, non-blocking socket.
-Result<int> connect_to(const std::string& path);
-
 }  // namespace kinfs::cluster

@@ -18,7 +18,7 @@ inline constexpr std::size_t kMaxSocketPath = sizeof(sockaddr_un{}.sun_path) - 1
 Result<sockaddr_un> unix_address(const std::string& path);
 
 /// Returns a non-blocking listener of `type`, with mode 0660, for a further socket of a daemon. It replaces any socket
-/// at `path`, so the daemon must own its main socket first. Fails with kInvalid or kIo.
+/// at `path`, so no other daemon may listen on the main socket. Fails with kInvalid or kIo.
 Result<Descriptor> listen_beside(const std::string& path, int type);
 
 }  // namespace kinfs::cluster

@@ -22,6 +22,7 @@
 #include "cluster/net/awake_clock.h"
 #include "cluster/net/introduction.h"
 #include "cluster/net/pause_watch.h"
+#include "cluster/net/socket_client.h"
 #include "cluster/net/unix_server.h"
 #include "cluster/net/zmq_transport.h"
 #include "daemon/base/config_link.h"
@@ -195,6 +196,10 @@ struct Daemon::Impl {
 };
 
 Result<void> Daemon::Impl::open_all() {
+  // The mounts of a daemon that has crashed wait for as long as this start takes.
+  const bool has_folder = ::access(std::filesystem::path(config.socket).parent_path().c_str(), W_OK) == 0;
+  if (has_folder && !Descriptor(cluster::connect_to(config.socket).value_or(-1)))
+    disk_watch.emplace(loop, config.socket, nullptr);
   auto keys = read_key_file(config.key_file);
   if (!keys) return pass(std::move(keys));
   auto members = members_of(config, *keys);

@@ -72,6 +72,7 @@ void DiskWatch::run() {
 }
 
 bool DiskWatch::disk_stalls() {
+  if (!sync_stalls_) return true;
   if (!asked_.valid() || asked_.wait_for(std::chrono::seconds(0)) == std::future_status::ready) {
     const auto task = std::make_shared<std::packaged_task<bool()>>(sync_stalls_);
     asked_ = task->get_future();

@@ -21,8 +21,8 @@ namespace kinfs::daemon {
 
 class DiskWatch {
  public:
-  /// Listens beside `socket`, which must be this daemon's already; a failure is logged. `sync_stalls` runs on the loop,
-  /// and says whether a sync on another thread takes long.
+  /// Listens beside `socket`, on which no other daemon may listen; a failure is logged. `sync_stalls` runs on the loop,
+  /// and says whether a sync on another thread takes long. Without it, the daemon is starting, and the answer is yes.
   DiskWatch(cluster::EventLoop& loop, const std::string& socket, std::function<bool()> sync_stalls);
   ~DiskWatch();
 

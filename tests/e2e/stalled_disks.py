@@ -121,6 +121,16 @@ class Waiting(StalledDisk):
         self.restart_daemon("LD_PRELOAD=/srv/held.so", "ASAN_OPTIONS=verify_asan_link_order=0")
         self.outlast(held())
 
+    def test_a_daemon_that_starts_slowly_after_a_crash(self) -> None:
+        @contextlib.contextmanager
+        def starting() -> Iterator[None]:
+            self.host.kill("kinfsd")
+            with self.frozen():
+                self.host.must("sh", "-c", "kinfsd >>/var/log/kinfsd.log 2>&1 </dev/null &")
+                yield
+        self.init(self.host, "--mount", SHARED)
+        self.outlast(starting())
+
     def two_near_hosts(self) -> None:
         self.init(self.other, "--mount", SHARED)
         self.join(self.host, self.invite(self.other), "--mount", SHARED)

@@ -35,13 +35,13 @@ std::string user_daemon_unit(const std::vector<std::string>& command) {
 Description=kinfs: daemon of this user's host
 Documentation=man:kinfsd(8) man:kinfs-howto(7)
 StartLimitIntervalSec=15min
-StartLimitBurst=20
+StartLimitBurst=150
 
 [Service]
 Type=notify
 ExecStart={}
 Restart=on-failure
-RestartSec=15s
+RestartSec=2s
 RestartPreventExitStatus=2
 TimeoutStartSec=15min
 WatchdogSec=3min
@@ -69,7 +69,7 @@ Documentation=man:mount.kinfs(8) man:kinfs-howto(7)
 Wants={0}
 After={0}
 {4}StartLimitIntervalSec=15min
-StartLimitBurst=20
+StartLimitBurst=150
 
 [Service]
 Type=forking
@@ -79,7 +79,7 @@ ExecStart={2}
 TimeoutStartSec=15min
 KillMode=mixed
 Restart=on-failure
-RestartSec=15s
+RestartSec=2s
 
 [Install]
 WantedBy={6}
