@@ -275,15 +275,17 @@ class Importing(Moving):
         secrets = {".env", "mode/open/a", "group/a", "acl/a"}
         fill(server.path(SHARED), {".gitignore": ".env", **dict.fromkeys(secrets, "secret")})
         server.must("sh", "-ec", f"cd {SHARED}; chmod 700 mode; chmod 705 group; setfacl -m u:1234:- acl")
+        self.says(server.run(*command), REFUSED, "\n  .env\n", "--share-ignored")
+        with Running([*server.enter, "sh", "-c", " ".join(command) + " 2>/srv/log"]) as script:
+            self.assertEqual(script.end(), REFUSED)
         with contextlib.ExitStack() as busy:
             for name in secrets:
                 busy.enter_context(open(self.on(server, name), "ab"))
-            with Running([*server.enter, "sh", "-c", " ".join(command) + " 2>/srv/log"]) as script:
-                self.assertEqual(script.end(), ATTENTION)
-        self.assertIn(b"imported as shared", read(server.path("/srv/log")))
+            self.says(server.run(*command, "--share-ignored"), ATTENTION)
         server.must("sh", "-ec", f"cd {SHARED}; chmod 755 mode group; setfacl -b acl")
         with open(server.path(ASIDE + "/.env"), "ab"):
-            self.says(server.run(*command), ATTENTION, *(f"{one} is more private" for one in ("mode", "group", "acl")))
+            self.says(server.run(*command, "--share-ignored"), ATTENTION,
+                      *(f"{one} is more private" for one in ("mode", "group", "acl")))
         server.must("sh", "-ec", f"cd {SHARED}; rmdir mode/open mode group acl")
         self.join(self.laptop, self.invite(server), "--mount", SHARED)
         self.says(server.run(*command), REFUSED, "--share-ignored")

@@ -14,12 +14,6 @@
 namespace kinfs::daemon {
 namespace {
 
-Error ignored_files_need_consent() {
-  return {Errc::kRefused,
-          "the folder has ignored files; choose on a terminal, or add --local-caches to keep only caches local, --yes "
-          "to keep all ignored folders local, or --share-ignored to share all"};
-}
-
 std::set<std::string> paths_of(const IgnoredFiles& ignored) {
   std::set<std::string> out(ignored.others.begin(), ignored.others.end());
   out.insert(ignored.folders.begin(), ignored.folders.end());
@@ -141,7 +135,7 @@ Result<void> ImportCommand::ask_about_ignored() {
   if (options_.shares_ignored) return {};
   listed_by_ = options_.yes && !options_.keeps_caches ? LocalChoice{.all_lines = true} : LocalChoice{.caches = true};
   auto found = find_ignored(*from_, listed_by_);
-  // A script of an earlier release may send the messages of init elsewhere, so that nobody would see a question.
+  // A script may send the messages of init elsewhere, so that nobody would see a question.
   const bool chooses = asks() && !options_.keeps_caches && (!options_.is_first || ::isatty(STDERR_FILENO) != 0);
   const bool is_chosen = options_.yes || options_.keeps_caches || options_.is_dry_run;
   if (!found.oversized.empty() && (chooses || is_chosen))
@@ -153,8 +147,9 @@ Result<void> ImportCommand::ask_about_ignored() {
   if (is_chosen) {
     local_ = std::move(found);
   } else if (!listed_.empty() || !found.troubles.empty()) {
-    if (!options_.is_first) return tl::unexpected(ignored_files_need_consent());
-    lacks_consent_ = true;
+    return fail(Errc::kRefused,
+                "the folder has ignored files; choose on a terminal, or add --local-caches to keep only caches local, "
+                "--yes to keep all ignored folders local, or --share-ignored to share all");
   }
   return {};
 }
@@ -221,15 +216,7 @@ int ImportCommand::agree(Target& target) {
     const auto read = record_.open(directory_, ImportRecord::store_of(*status, target.volume), /*writes=*/false);
     if (!read) return give_up(read.error());
   }
-  const bool is_alone = status->hosts.size() == 1;
-  if (lacks_consent_) {
-    // Scripts of earlier releases answer no question. But hosts may have joined since an interrupted run.
-    if (!is_alone) return give_up(ignored_files_need_consent());
-    complain(
-        "note: all ignored files are imported as shared. Before you invite a host, remove each secret, and run `kinfs "
-        "forget` for it");
-  }
-  if (!options_.is_first || !is_alone) {
+  if (!options_.is_first || status->hosts.size() != 1) {
     seed_.emplace(std::move(*session), !options_.is_dry_run);
     if (const int code = seed_->compare(*from_, target.socket, target.volume); code != kExitDone) return code;
   }
@@ -253,8 +240,7 @@ int ImportCommand::run() {
   if (ready && seed_ && seed_->roams()) ready = offer_evictions(ignore_files_, *to, asks());
   if (!ready) return stop(give_up(ready.error()));
   if (!plan_) local_.print_patterns();
-  if (!options_.shares_ignored && !lacks_consent_ &&
-      !std::ranges::includes(listed_, paths_of(find_ignored(*from, listed_by_)))) {
+  if (!options_.shares_ignored && !std::ranges::includes(listed_, paths_of(find_ignored(*from, listed_by_)))) {
     complain("the folder has got more ignored files meanwhile; the next run lists them");
     return stop(kExitAttention);
   }

@@ -51,7 +51,6 @@ class ImportCommand : public Importer {
   IgnoredFiles local_;  // empty if all is to be shared
   std::set<std::string> listed_;  // the ignored paths that confirm() has printed
   LocalChoice listed_by_;
-  bool lacks_consent_ = false;    // to share ignored files
   IgnoreFiles ignore_files_;
 };
 
