@@ -112,7 +112,6 @@ struct Status {
     struct Behind {
       std::string host, reason;
     };
-    std::uint32_t level = kFormatNumber, latest = kFormatNumber;
     std::vector<Behind> behind;
   };
   struct Node {

@@ -60,11 +60,6 @@ class JsonFields {
     if (out_ == nullptr || value) (*this)(name, value);
   }
 
-  /// For a released field that has only one value today.
-  void constant(const char* name, Json value) {
-    if (out_ != nullptr) (*out_)[name] = std::move(value);
-  }
-
   /// An enum goes by its name. Its `last` value also stands for unknown names.
   template <class E>
   void named(const char* name, E& value, E last) {
@@ -193,7 +188,6 @@ void list_fields(JsonFields& f, Status::Space::Kept& v) {
 void list_fields(JsonFields& f, Status::Space& v) {
   f("kept", v.kept);
   f("waits_for", v.waits_for);
-  f.constant("older_host", nullptr);
 }
 
 void list_fields(JsonFields& f, Status::History& v) {
@@ -210,8 +204,6 @@ void list_fields(JsonFields& f, Status::Format::Behind& v) {
 }
 
 void list_fields(JsonFields& f, Status::Format& v) {
-  f("level", v.level);
-  f("latest", v.latest);
   f("behind", v.behind);
 }
 
@@ -324,7 +316,6 @@ void list_fields(JsonFields& f, Status::Copies& v) {
   f("unreachable", v.unreachable);
   f("lacked_here", v.lacked_here);
   f("unreachable_files", v.unreachable_files);
-  f.constant("not_counted", nlohmann::ordered_json::array());
   f("local", v.local);
 }
 

@@ -93,7 +93,7 @@ inline void add_set_up(CLI::App& app, Words& w, Run& run) {
     add_id_options(c, o);
     c->add_option("--config", o.config, fmt::format("the configuration to write (default: {})", kDefaultConfigFile))
         ->excludes("--user");
-    c->add_option("--share,--instance", w.instance, "be in this share beside others, and call it NAME on this machine")
+    c->add_option("--share", w.instance, "be in this share beside others, and call it NAME on this machine")
         ->check(is_word)
         ->excludes("--config");
   };

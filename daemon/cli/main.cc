@@ -525,9 +525,10 @@ int main_of(int argc, char** argv) {
   Words words;
   Run run;
   app.add_option("--socket", words.socket, "the daemon's socket (default: $KINFS_SOCKET, else that of this host)");
-  app.add_option("--share,--instance", words.instance,
+  app.add_option("--share", words.instance,
                  "which of this machine's shares (default: all, or else that of the working directory)")
       ->check(is_word);
+  app.add_option("--instance", words.instance)->check(is_word)->group("");  // released units have it
   add_set_up(app, words, run);
   add_shares(app, words, run);
   add_leaving(app, words, run);

@@ -5,7 +5,6 @@
 #include <prometheus/summary.h>
 #include <prometheus/text_serializer.h>
 #include <spdlog/spdlog.h>
-#include <strings.h>
 #include <sys/socket.h>
 #include <zlib.h>
 #include <array>
@@ -107,13 +106,6 @@ void compress_with_gzip(HttpResponse& response) {
   deflateEnd(&zip);
 }
 
-/// Accepts the spellings that released versions accept, such as //metrics and /metrics/.
-bool is_metrics_path(const std::string& path) {
-  constexpr std::string_view kName = "metrics";
-  const auto at = path.find_first_not_of('/');
-  return at != std::string::npos && ::strncasecmp(&path[at], kName.data(), kName.size()) == 0;
-}
-
 }  // namespace
 
 struct Metrics::Values final : std::enable_shared_from_this<Values> {
@@ -163,7 +155,7 @@ void Metrics::Server::run() {
 
 HttpResponse Metrics::Server::answer(const BlockingRequest& request) {
   if (request.method == "PUT" || request.method == "DELETE") return {405, "Use GET.\n", kPlainTextType};
-  if (request.method != "GET" || !is_metrics_path(request.path)) return {404, "Use GET /metrics.\n", kPlainTextType};
+  if (request.method != "GET" || request.path != "/metrics") return {404, "Use GET /metrics.\n", kPlainTextType};
   const auto began_us = cluster::mono_us();
   const prometheus::TextSerializer text;
   HttpResponse out{200, text.Serialize(own_metrics()) + text.Serialize(values.collect()), kPlainTextType};

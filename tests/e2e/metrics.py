@@ -56,7 +56,7 @@ class Metrics(e2e.LabTest):
             with socket.create_connection(("127.0.0.1", PORT), 30) as connection:
                 connection.sendall(f"{request}\r\nHost: a\r\n\r\n".encode())
                 return connection.makefile("rb").read().split(b"\r\n\r\n", 1)
-        for line, status in (("GET /metrics/?a=b", 200), ("GET /", 404), ("POST /metrics", 404), ("PUT /metrics", 405)):
+        for line, status in (("GET /metrics?a=b", 200), ("GET /", 404), ("POST /metrics", 404), ("PUT /metrics", 405)):
             self.assertEqual(send(line + " HTTP/1.1")[0][:12], b"HTTP/1.1 %d" % status, line)
         head, body = send("GET /metrics HTTP/1.1\r\nAccept-Encoding: gzip")
         self.assertIn(b"Content-Encoding: gzip", head)

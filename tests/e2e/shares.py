@@ -39,42 +39,42 @@ class Shares(backup.Backups):
         wait_until(lambda: os.listdir(self.laptop.path(WORK)) == ["plan"], 10, "the colleague has the plan alone")
         self.assertEqual(len(self.laptop.status()["hosts"]), 2, "the only instance needs no name")
         for line, hosts in (("kinfs", 1), (f"cd {WORK}; kinfs", 2), ("KINFS_INSTANCE=work kinfs", 2),
-                            (f"cd {SHARED}; kinfs --instance work", 2), (f"cd {WORK}; kinfs --instance default", 1)):
+                            (f"cd {SHARED}; kinfs --share work", 2), (f"cd {WORK}; kinfs --share default", 1)):
             status = json.loads(self.shell(f"{line} status --json").stdout)
             self.assertEqual(len(status["hosts"]), hosts, line)
             self.assertEqual([(one["name"], one["mounts"], one["is_shown"]) for one in status["instances"]],
                              [("default", [SHARED], hosts == 1), ("work", [WORK], hosts == 2)])
         self.says(self.shell(f"cd {SHARED}; rm {WORK}/plan; kinfs restore {WORK}/plan; grep shared {WORK}/plan"), DONE)
         self.says(self.shell("mkdir /mnt/m; KINFS_INSTANCE=work mount.kinfs home /mnt/m; ls /mnt/m"), DONE, "diary")
-        self.says(self.shell("kinfs init --instance x --data-dir /var/lib/kinfs-work/x"), REFUSED, "share work")
+        self.says(self.shell("kinfs init --share x --data-dir /var/lib/kinfs-work/x"), REFUSED, "share work")
         self.says(self.shell("kinfs invite"), DONE, 'the share "default"')
         self.assertNotIn("default", self.says(self.shell(f"kinfs sync {WORK}"), DONE))
-        self.says(self.shell("kinfs init --instance work"), REFUSED, "kinfs --share work reset")
-        self.says(self.shell("kinfs reset --instance wrok --yes --force"), USAGE, "no share here is called wrok")
-        self.says(self.shell("kinfs reset --instance work --yes --force"), DONE, "kept /var/lib/kinfs-work.old-1")
+        self.says(self.shell("kinfs init --share work"), REFUSED, "kinfs --share work reset")
+        self.says(self.shell("kinfs reset --share wrok --yes --force"), USAGE, "no share here is called wrok")
+        self.says(self.shell("kinfs reset --share work --yes --force"), DONE, "kept /var/lib/kinfs-work.old-1")
         self.assertEqual(read(self.on(self.desktop, "diary")), b"private")
         self.assertEqual(self.desktop.status()["instances"], [])
 
     def test_names_and_ports(self):
         for bad in ("", "../x", "a b", "Work", "a@b", "x" * 33):
-            self.says(self.desktop.run("kinfs", "init", "--instance", bad), USAGE, "share")
+            self.says(self.desktop.run("kinfs", "init", "--share", bad), USAGE, "share")
         self.assertEqual(os.listdir(self.desktop.path("/etc/kinfs")), [])
         for number in range(5):
             self.desktop.kill("kinfsd")
-            self.assertIn(f":{7947 + number}\n", self.init(self.desktop, "--instance", f"team-{number}"))
+            self.assertIn(f":{7947 + number}\n", self.init(self.desktop, "--share", f"team-{number}"))
         self.says(self.shell("kinfs status"), ATTENTION, "the share team-0 is down", "team-4 (shown here): safe",
                   "In the share team-4: `kinfs invite`")
-        self.says(self.shell("kinfs status --instance team-4"), DONE, "team-0: down", "team-4 (shown here): safe")
+        self.says(self.shell("kinfs status --share team-4"), DONE, "team-0: down", "team-4 (shown here): safe")
 
     def test_without_root(self):
         def user(line):
             return self.says(self.as_user(self.desktop, f"cd; {line}"), DONE)
         self.desktop.must("sh", "-c", howto.FOR_A_USER)
-        user("kinfs init --user --mount own; kinfs init --user --instance work --mount work")
+        user("kinfs init --user --mount own; kinfs init --user --share work --mount work")
         user("echo 1 >own/f; echo 2 >work/f")
         user("kinfs umount own; kinfs umount work")
         self.desktop.kill("kinfsd")
-        user("kinfs mount home own; kinfs mount --instance work home work")
+        user("kinfs mount home own; kinfs mount --instance work home work")  # as in released units
         self.assertIn("work (shown here): safe", user("cd work; kinfs status"))
         self.assertEqual(user("cat own/f work/f"), "1\n2\n")
         self.desktop.must("kinfs", "share", "create", "club", "/srv/club")
@@ -82,7 +82,7 @@ class Shares(backup.Backups):
         self.assertIn("left to the backup of its administrator", user("kinfs backup /mnt/backup"))
         self.desktop.must("kinfs", "share", "remove", "club", "--yes")
         user("kinfs backup --confirm < .config/kinfs/backup.password")
-        user("kinfs reset --yes --instance default")
+        user("kinfs reset --yes --share default")
         self.assertEqual(user("kinfs status >/dev/null; cat work/f"), "2\n")
 
     def create(self, *names):

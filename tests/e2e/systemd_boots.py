@@ -49,9 +49,9 @@ class Boots(unittest.TestCase):
         run = self.machine.must
         self.assertIn("at each boot", run(f"kinfs init --mount {SHARED}"))
         self.other.must("kinfs", "join", re.search(r"^kinfs-\S+", run("kinfs invite"), re.M)[0], "--mount", SHARED)
-        run(f"mkdir /home/data; kinfs init --instance odd --address {PREFIX}200:7950 --data-dir /home/data/odd "
+        run(f"mkdir /home/data; kinfs init --share odd --address {PREFIX}200:7950 --data-dir /home/data/odd "
             f"--mount {shlex.quote(ODD)}")
-        said = run(f"kinfs init --instance work --address {PREFIX}200:7951 --mount /srv/work")
+        said = run(f"kinfs init --share work --address {PREFIX}200:7951 --mount /srv/work")
         run(f"echo {shlex.quote(re.search(r'home /srv/work .*', said)[0])} >>/etc/fstab")
         run("useradd -m user; loginctl enable-linger user; systemctl start user@1000")
         run(f"{USER} kinfs init --user --address {PREFIX}200:7952 --mount Shared")
@@ -61,7 +61,7 @@ class Boots(unittest.TestCase):
         run("echo /dev/vdb /mnt ext4 defaults >>/etc/fstab; mount /mnt; install -d -o user /mnt/user")
         self.assertIn("`kinfs backup --stop` ends", run("kinfs backup --daily /mnt/vault"))
         self.assertIn("`kinfs --share work backup --stop` ends",
-                      run("kinfs --instance work backup --daily /mnt/safe"))
+                      run("kinfs --share work backup --daily /mnt/safe"))
         run(f"{USER} kinfs backup --daily /mnt/user/vault")
         run(OVERDUE.format(name="kinfs-backup", **SYSTEM))
         run(OVERDUE.format(name="kinfs-backup-work", **SYSTEM))
@@ -111,10 +111,10 @@ class Boots(unittest.TestCase):
         self.machine.cut_the_power()
         self.assertEqual(run(f"cat {SHARED}/note /srv/work/letter"), "synced\ndear\n")
 
-        run("kinfs --instance work backup --stop; kinfs --share odd backup --stop")
+        run("kinfs --share work backup --stop; kinfs --share odd backup --stop")
         self.assertEqual(re.findall(r"^\S+", run("systemctl list-units --plain --no-legend 'kinfs*.timer'"), re.M),
                          ["kinfs-backup.timer"])
-        run(f"kinfs eject {SHARED}; kinfs leave --instance default; kinfs reset --instance default --yes")
+        run(f"kinfs eject {SHARED}; kinfs leave --share default; kinfs reset --share default --yes")
         self.assertEqual(run("ls /etc/systemd/system | grep -x 'kinfs.*[.]\\(service\\|timer\\)'").split(),
                          ["kinfs-mount@odd.service", "kinfs-mount@work.service"])
         self.assertEqual(run(f"cat {SHARED}/note"), "synced\n")

@@ -159,9 +159,9 @@ class OneHost(Upgrading):
         self.install(self.host, DATA, DATA + "-work")
         self.says(self.shell("kinfs upgrade"), USAGE, "--share work")
         with self.open_file(self.host, "letter"):
-            self.says(self.shell("kinfs --instance work upgrade"), DONE, "mounted /srv/work again")
+            self.says(self.shell("kinfs --share work upgrade"), DONE, "mounted /srv/work again")
         self.assertEqual((self.is_old(self.host), self.is_old(self.host, DATA + "-work")), (True, False))
-        self.says(self.shell(f"kinfs --instance default upgrade; cat {SHARED}/letter"), DONE, "first,last")
+        self.says(self.shell(f"kinfs --share default upgrade; cat {SHARED}/letter"), DONE, "first,last")
 
     def test_without_root(self):
         self.host.must("sh", "-c", howto.FOR_A_USER.replace("mkdir /srv/bin;", "") + "rmdir /run/user/4321")

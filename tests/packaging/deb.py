@@ -225,7 +225,7 @@ class DebTest(unittest.TestCase):
         self.assertEqual(self.script("postinst", "configure", "0.5.0", root=root)[1].count("invoke restart"), 3)
         self.assertNotIn("kinfsd", spares())
         with open(f"{root}/due", "w", encoding="utf-8") as out:
-            out.write("--instance default upgrade --is-due\n--instance work upgrade --is-due\n")
+            out.write("--share default upgrade --is-due\n--share work upgrade --is-due\n")
         said, calls = self.script("postinst", "configure", "0.5.0", root=root)
         self.assertEqual(re.findall(r"invoke (.*)", calls), ["restart kinfsd@club.service"])
         self.assertIn("reboot, or run `sudo kinfs --share work upgrade`", said)

@@ -17,7 +17,7 @@ std::string value_name_of(const std::string& option) {
       {"--valid", "TIME"},    {"--exec", "CMD"},    {"--withdraw", "ID"},
       {"-o", "OPTIONS"},      {"--uidmap", "PAIR"}, {"--gidmap", "PAIR"},
       {"--for", "TIME"},      {"--send", "RATE"},   {"--receive", "RATE"},
-      {"--instance", "NAME"}, {"--share", "NAME"},  {"--same-person", "THERE:HERE"},
+      {"--share", "NAME"},    {"--same-person", "THERE:HERE"},
       {"--dial", "ADDRESS"},  {"--from", "FILE"}};
   for (const auto& [name, value] : kNames) {
     if (name == option) return value;

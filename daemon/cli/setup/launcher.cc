@@ -231,7 +231,7 @@ Result<void> Launcher::keep_mounted(const std::string& socket, const std::string
   auto program = find_program("kinfs");
   if (!program) return pass(std::move(program));
   std::vector<std::string> command{*program, "--socket", socket, "mount", volume, directory};
-  if (!own_instance().empty()) command.insert(command.end(), {"--instance", own_instance()});
+  if (!own_instance().empty()) command.insert(command.end(), {"--share", own_instance()});
   for (const auto& option : options) command.insert(command.end(), {"-o", option});
   const auto unit = unit_path(mount_unit_of(volume), is_of_user()), earlier = read_small(unit);
   if (is_of_user()) (void)systemctl({"stop", mount_unit_of(volume)});  // it may serve another directory
