@@ -30,8 +30,8 @@ struct LockRange {
 };
 
 /// All locks of a file, which no program can ask for. A mount that has this range grants locks by itself. Owners refuse
-/// it if another holder uses the file. It never makes them refuse a program's wish: the verdict is kUndecided, with this
-/// obstacle, and they recall it. A mount also names it last in `held` while it is giving other ranges up.
+/// it if another holder uses the file. It never makes them refuse a program's wish: the verdict is kUndecided, with
+/// this obstacle, and they recall it. A mount also names it last in `held` while it is giving other ranges up.
 inline constexpr LockRange kReservation{0, kFlockByte, true};
 
 /// A range that a program asks for. When it becomes free, the lowest ticket gets it.

@@ -203,9 +203,7 @@ void list_fields(JsonFields& f, Status::Format::Behind& v) {
   f("reason", v.reason);
 }
 
-void list_fields(JsonFields& f, Status::Format& v) {
-  f("behind", v.behind);
-}
+void list_fields(JsonFields& f, Status::Format& v) { f("behind", v.behind); }
 
 void list_fields(JsonFields& f, Status::Pattern& v) {
   f("folder", v.folder);

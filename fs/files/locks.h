@@ -4,7 +4,8 @@
 // Invariants:
 //  - a range enters the table after the owners have granted it and the file has been read anew; a reservation
 //    does both for all ranges. It ends with a recall, or else at the next tick, and on a laptop after a lease unused;
-//  - a range leaves the lease after it has left the table and the near hosts have the file, or that has failed for long;
+//  - a range leaves the lease after it has left the table and the near hosts have the file, or that has failed for
+//  long;
 //  - once a lease may have lapsed, no lock moves the file to another version until all its locks have ended. So the
 //    writes of two hosts that both believed to hold a lock become siblings.
 //

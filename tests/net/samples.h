@@ -358,8 +358,8 @@ struct Dump {
   std::string operator()(const LockRange& v) const { return all(v.first, v.last, v.is_exclusive); }
   std::string operator()(const LockWish& v) const { return all(v.range, v.ticket); }
   std::string operator()(const LockCall& v) const {
-    return all(v.volume, v.file_id, v.holder, v.sequence, static_cast<std::uint64_t>(v.verb), v.wish, v.held,
-               v.awaited, v.rows, v.laptop);
+    return all(v.volume, v.file_id, v.holder, v.sequence, static_cast<std::uint64_t>(v.verb), v.wish, v.held, v.awaited,
+               v.rows, v.laptop);
   }
   std::string operator()(const LockResult& v) const {
     return all(static_cast<std::uint64_t>(v.verdict), v.obstacle, v.recalled);

@@ -57,13 +57,15 @@ void LaptopLocks::answered(Errands::iterator errand, const Response<ForwardReply
   const auto* result = got ? std::get_if<LockResult>(&got->answer) : nullptr;
   if (result == nullptr) {
     if (!got.is_silent) avoided_ms_[got.from] = run_.now.real_ms() + kAvoidRefuserMs;
-    if (got.is_silent && errand->attempts > 1) avoided_ms_[got.from] = std::max(avoided_ms_[got.from], errand->asked_ms);
+    if (got.is_silent && errand->attempts > 1)
+      avoided_ms_[got.from] = std::max(avoided_ms_[got.from], errand->asked_ms);
     if (errand->asked.empty()) attempt(errand);
     return;
   }
   gate_ = got.from;
   errand->result = *result;
-  const bool is_free = result->verdict == LockResult::Verdict::kGranted || result->verdict == LockResult::Verdict::kAlone;
+  const bool is_free =
+      result->verdict == LockResult::Verdict::kGranted || result->verdict == LockResult::Verdict::kAlone;
   if (!is_free || errand->rows.empty()) return finish(errand);
   errand->asked.cancel();
   for (const auto& key : errand->rows) {

@@ -1,8 +1,8 @@
 // Serves the lock calls of a roaming host. Such a host reads and writes its rows alone, so they must follow the lock.
 //
-// A call goes to one near host, the *gate*, which coordinates it (locks/lock_coordinator.h): a laptop may reach no other
-// one. After a grant the gate reads the file's rows by quorum, and this host saves those that are newer than its own.
-// Before a mount gives a range up, it has these rows *delivered*: the journal sends them before anything slow.
+// A call goes to one near host, the *gate*, which coordinates it (locks/lock_coordinator.h): a laptop may reach no
+// other one. After a grant the gate reads the file's rows by quorum, and this host saves those that are newer than its
+// own. Before a mount gives a range up, it has these rows *delivered*: the journal sends them before anything slow.
 //
 // If no near host says anything for about a second, the verdict is kNotShared. Later calls get that verdict at once,
 // until one of these hosts is heard again.
