@@ -175,7 +175,8 @@ Promise<Answer> SocketClient::Impl::call(Request request) {
   call->at_home = call->is_command || is_for_local_volume(request);
   call->awaits_news = awaits_news(request);
   const auto [now_ms, slept_ms] = awake_time();
-  if (!call->at_home) used_ms_ = now_ms + slept_ms;
+  const auto* lock = std::get_if<LockCall>(&request);
+  if (!call->at_home && (lock == nullptr || lock->verb != LockCall::Verb::kHold)) used_ms_ = now_ms + slept_ms;
   call->waits_for_disk = options_.waits_for_disk && options_.waits_for_disk(request);
   call->began_ms = now_ms;
   call->deadline_ms = now_ms + options_.timeout_ms;

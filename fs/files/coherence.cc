@@ -212,9 +212,7 @@ Task<Unit> Coherence::forget_row(RowId at) {
 }
 
 Task<Result<std::vector<RowId>>> Coherence::rows_under_lock(FilePtr file) {
-  std::vector<RowId> out;
-  if (!file->attached()) co_return out;
-  out.push_back(file->at());
+  std::vector<RowId> out(1, file->at());
   auto names = co_await names_of(shared_.rows, file->at());
   if (!names) co_return pass(std::move(names));
   for (const auto& name : *names) {

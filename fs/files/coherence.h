@@ -46,7 +46,7 @@ class Coherence {
   /// Returns the range that other hosts must leave free for a lock of `range`. That is an exclusive one for the lock
   /// which SQLite holds while it uses a database in WAL mode: its users share memory, so they must be on one host.
   Task<LockRange> range_between_hosts(FilePtr file, LockRange range);
-  /// Returns the row of the file, and those of its journal and its log; none if the file has lost its name.
+  /// Returns the row of the file, and those of its journal and its log. The file may be closed.
   Task<Result<std::vector<RowId>>> rows_under_lock(FilePtr file);
   /// Publishes the file, moves it to its newest version, and has the kernel forget the older one.
   Task<Result<Unit>> after_locking(FilePtr file);

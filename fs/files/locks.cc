@@ -75,7 +75,7 @@ Task<Result<LockResult>> Locks::call(Locked locked, LockVerb verb, LockWish wish
   if (locked->holder == 0 || locked->is_offline) co_return LockResult{};
   const bool takes = verb == LockVerb::kTake;
   std::vector<RowKey> rows;
-  if (takes && wish.range != kReservation && shared_.client.roams()) rows = co_await rows_of(locked);
+  if (takes && shared_.client.roams()) rows = co_await rows_of(locked);
   const auto sent_ms = shared_.env.mono_ms();
   locked->is_reserved &= verb == LockVerb::kHold && is_sure(*locked);
   auto call = new_call(*locked, verb, wish);
@@ -393,6 +393,15 @@ void Locks::release(std::uint64_t node, std::uint64_t handle) {
   if (one->is_reserved && !shared_.client.roams()) spawn(end_reservation(one));
 }
 
+Task<Unit> Locks::end_reservations() {
+  std::vector<Task<Unit>> ends;
+  for (const auto& [node, one] : files_) {
+    if (one->is_reserved) ends.push_back(end_reservation(one));
+  }
+  (void)co_await when_all(std::move(ends));
+  co_return Unit{};
+}
+
 bool Locks::guards_part(std::uint64_t node, std::uint64_t offset, std::size_t size) const {
   const auto it = files_.find(node);
   if (it == files_.end() || size == 0 || !is_sure(*it->second)) return false;
@@ -403,13 +412,14 @@ bool Locks::guards_part(std::uint64_t node, std::uint64_t offset, std::size_t si
 void Locks::tick() {
   const auto now_ms = shared_.env.mono_ms();
   const auto reserved_ms = shared_.client.roams() ? kLockLeaseMs : 0;
+  const auto renew_ms = shared_.client.roams() ? 2 * kRenewLeaseMs : kRenewLeaseMs;  // for its battery
   std::vector<Locked> due, ended, owing;
   std::erase_if(files_, [&](const auto& entry) {
     const Locked& one = entry.second;
     one->takes = one->is_reserved ? takes_to_reserve() - 1 : 0;
     one->is_offline = false;
     const bool ends = one->is_reserved && (now_ms - one->used_ms >= reserved_ms || !is_sure(*one));
-    const bool is_due = now_ms / kRenewLeaseMs != one->renewed_ms / kRenewLeaseMs;  // all at once, to wake less often
+    const bool is_due = now_ms / renew_ms != one->renewed_ms / renew_ms;  // all at once, to wake less often
     if (ends) ended.push_back(one);
     if (is_due && !ends && (one->is_reserved || !one->leased.empty())) due.push_back(one);
     if (!one->is_reserved && one->owed != Released::kNothing && (is_due || !one->failing_ms)) owing.push_back(one);

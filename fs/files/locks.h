@@ -78,6 +78,8 @@ class Locks {
   Task<Unit> unlock(std::uint64_t node, std::uint64_t owner, LockRange range);
   /// Ends the locks that were taken through `handle`: at once for this mount, in the background for other hosts.
   void release(std::uint64_t node, std::uint64_t handle);
+  /// Call it before the mount ends, or other hosts wait for the end of these leases.
+  Task<Unit> end_reservations();
   /// Whether a program of this mount holds or awaits a lock on `node`, or did so a moment ago.
   bool has_any(std::uint64_t node) const { return files_.contains(node); }
   /// Whether a lease keeps other hosts from these bytes, but not from the whole file.

@@ -291,6 +291,7 @@ bool publish_everything(Mount& mount) {
     if (!done) spdlog::error("publishing {} files: {}", left.size(), done.error().text);
   }
   const auto flushed = cluster::wait_for(mount.strand, mount.client->flush());
+  if (flushed) cluster::wait_for(mount.strand, mount.filesystem->locks().end_reservations());
   const std::lock_guard lock(mount.strand);
   auto left = mount.filesystem->unpublished();
   for (auto& words : mount.filesystem->take_given_up()) left.push_back(std::move(words));

@@ -325,8 +325,8 @@ class RoamingFaults(Laptops):
 
     def test_a_recall_does_not_wait_behind_a_video(self):
         self.share_database("delete")
-        self.lab.kinfs(2, "limit", "--send", "500K")
-        self.addCleanup(self.lab.kinfs, 2, "limit", "--send", "off")
+        self.lab.kinfs(2, "limit", "--send", "500k")
+        self.addCleanup(self.lab.kinfs, 2, "limit", "--send", "none")
         write(self.path(2, "video"), os.urandom(100 << 20))
         with self.connect(2) as database:
             database.execute("insert into t values (2, randomblob(50000))")

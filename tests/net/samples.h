@@ -238,8 +238,7 @@ inline std::vector<Message> sample_messages() {
       Reap{5, "a run", Hlc{9}, {{"k", md5("d")}, {Bytes("k\0", 2), {}}}}};
   bodies.push_back(LockCall{VolumeId{1}, "file", 7, 8});
   add_lease_and_carrier_samples(bodies);
-  bodies.push_back(LockRecall{7, NodeId{3}});
-  bodies.push_back(LockVote{});
+  bodies.insert(bodies.end(), {LockRecall{7, NodeId{3}}, LockVote{}});
   bodies.push_back(LockVote{LockRange{}, true, {{NodeId{1}}, {NodeId{1}, NodeId{2}}}});
   for (auto& body : sample_reclaiming()) bodies.push_back(std::move(body));
   for (auto& write : sample_writes()) bodies.push_back(std::move(write));

@@ -122,21 +122,36 @@ void JournalSender::hurry(const std::vector<RowKey>& rows) {
   for (const auto& row : rows) {
     if (disk_.store.has_hint(kJournal, row)) hurried_[row] = {rows.front()};
   }
-  if (!hurried_.empty()) passing_after_ = 0;
 }
 
-/// The removal of a log follows its database.
-bool JournalSender::is_hurried(const Put& put) const {
-  return std::ranges::any_of(put.hints, [&](const Hint& hint) {
-    const auto one = hurried_.find(hint.key);
-    return one != hurried_.end() &&
-           (!put.is_removal || one->second.file == hint.key || !disk_.store.has_hint(kJournal, one->second.file));
-  });
+void JournalSender::take_hurried(Part& part) {
+  constexpr std::size_t kMostLooks = 1 << 16;
+  const auto blocks = unsent_blocks(0, kMostLooks);
+  if (!blocks) return;
+  next_rows_ms_ = run_.now.mono_ms + std::ssize(*blocks) / kEntriesPerRestMs / 4;
+  std::map<RowKey, std::vector<Put>> puts;
+  std::set<RowKey> unready;
+  for (const auto& [key, one] : hurried_) {
+    std::size_t at = 0;
+    const auto& put = puts[one.file].emplace_back(read_put({Hint{kJournal, kAhead, key}}, at));
+    std::vector<BlockHint> unsent;
+    std::ranges::copy_if(*blocks, std::back_inserter(unsent), [&](const BlockHint& block) {
+      return !put.hints.empty() && std::ranges::any_of(put.write.rows.front().second.versions, [&](const auto& v) {
+        return v.tree && v.tree->file_id == block.key.file_id;
+      });
+    });
+    if (!unsent.empty()) passing_.add({unsent.front().sequence, unsent.front().sequence}, unsent);
+    if (!unsent.empty() || put.hints.empty() || blocks->size() == kMostLooks || lacks_blocks(put, true))
+      unready.insert(one.file);
+  }
+  for (auto& [file, of_file] : puts) {
+    if (unready.contains(file)) continue;
+    for (auto& put : of_file) take(std::move(put), part);
+  }
 }
 
 void JournalSender::tick() {
-  const auto has_gone = [this](const auto& one) { return !disk_.store.has_hint(kJournal, one.first); };
-  if (std::erase_if(hurried_, has_gone) != 0) passing_after_ = 0;
+  std::erase_if(hurried_, [this](const auto& one) { return !disk_.store.has_hint(kJournal, one.first); });
   // The store shows these entries until the next tick, which the save asks for.
   if (!drops_.empty() && run_.now.mono_ms >= drop_by_ms_) return save_drops();
   if (!ring_.roams() || disk_.store.hint_count(kJournal) == 0) {
@@ -267,8 +282,8 @@ void JournalSender::send_rows() {
   if (page->empty() && openings_.empty() && !keeps_entries() && notes_.left.empty()) row_cursor_ = {};
   if (held == 0) held_since_ms_ = 0;
   if (held != 0 && held_since_ms_ == 0) held_since_ms_ = run_.now.mono_ms;
-  if (held != 0 && part.hints.empty() && (held_for_ms() >= kMostHoldMs || !hurried_.empty()))
-    take_passing(held, limit, part);
+  if (held != 0 && part.hints.empty() && !hurried_.empty()) take_hurried(part);
+  if (held != 0 && part.hints.empty() && held_for_ms() >= kMostHoldMs) take_passing(held, limit, part);
   if (held != 0 && !remembered_ && rows_after_ == 0 && page->size() < limit &&
       page->back().sequence < notes_.left.first())
     remember(*page, held);
@@ -282,7 +297,7 @@ void JournalSender::send_rows() {
     effects_.save(run_.new_id(), std::move(moved));
   }
   if (part.hints.empty()) {
-    next_rows_ms_ = run_.now.mono_ms + std::ssize(*page) / kEntriesPerRestMs;
+    next_rows_ms_ = std::max(next_rows_ms_, run_.now.mono_ms + std::ssize(*page) / kEntriesPerRestMs);
     return;
   }
   std::vector<std::uint32_t> writes;
@@ -293,10 +308,8 @@ void JournalSender::send_rows() {
       if (!carrier_) notes_.shrunk.note_sent({write.volume, write.partition_key, sort_key}, row);
     }
   }
-  for (auto& [key, one] : hurried_) {
-    const auto hint = std::ranges::find(part.hints, key, &Hint::key);
-    one.is_sent = !is_remembered && hint != part.hints.end() && hint->sequence != kAhead;
-  }
+  for (auto& [key, one] : hurried_)
+    one.is_sent = !is_remembered && std::ranges::count(part.hints, key, &Hint::key) != 0;
   was_full_ = is_full(part);
   next_rows_ms_ = run_.now.mono_ms + (was_full_ || !hurried_.empty() ? 0 : kGatherMs);
   last_row_bytes_ = part.bytes;
@@ -487,7 +500,7 @@ void JournalSender::take_passing(std::uint64_t held, std::size_t limit, Part& pa
     const auto is_guard = [&](const auto& row) {
       return backlog_.withholding.guards({put.write.volume, put.write.partition_key, row.first}, row.second);
     };
-    if (put.is_removal && std::ranges::any_of(put.write.rows, is_guard) && !is_hurried(put)) return;
+    if (put.is_removal && std::ranges::any_of(put.write.rows, is_guard)) return;
     let_pass(std::move(put), most_blocks, part, looks);
     if (part.hints.empty()) passing_after_ = page[at - 1].sequence;
   }
@@ -498,9 +511,7 @@ void JournalSender::let_pass(Put put, std::size_t most_blocks, Part& part, std::
   const auto is_in_unit = [&](const auto& row) {
     return rule != nullptr && rule->is_in_unit({put.write.volume, put.write.partition_key, row.first}, row.second);
   };
-  const bool is_urgent = is_hurried(put);
-  if (!is_urgent && (put.is_removal || held_for_ms() < kMostHoldMs || std::ranges::any_of(put.write.rows, is_in_unit)))
-    return;
+  if (put.is_removal || std::ranges::any_of(put.write.rows, is_in_unit)) return;
   std::vector<BlockHint> unsent;
   const bool has_sent_blocks = !notes_.left.empty() && unsent_blocks(0, 1).value_or(std::vector<BlockHint>(1)).empty();
   for (const auto& [sort_key, row] : put.write.rows) {
@@ -510,7 +521,7 @@ void JournalSender::let_pass(Put put, std::size_t most_blocks, Part& part, std::
     std::ranges::copy_if(*entries, std::back_inserter(unsent),
                          [this](const BlockHint& one) { return !is_confirmed(one.sequence); });
   }
-  if ((unsent.size() > most_blocks && !is_urgent) || lacks_blocks(put, /*awaits_journal=*/unsent.empty())) return;
+  if (unsent.size() > most_blocks || lacks_blocks(put, /*awaits_journal=*/unsent.empty())) return;
   if (unsent.empty()) return take(std::move(put), part);
   passing_.add({put.hints.front().sequence, put.hints.back().sequence}, std::move(unsent));
 }
@@ -543,7 +554,7 @@ void JournalSender::rows_answered(const std::vector<Hint>& hints, const std::vec
     if (is_unopened) openings_.add(hints[i]);
     stays ? row_cursor_.done(hints[i].sequence) : drops_.drop_hints.push_back(hints[i]);
   }
-  if (std::erase_if(hurried_, [](const auto& one) { return one.second.is_sent; }) != 0) passing_after_ = 0;
+  std::erase_if(hurried_, [](const auto& one) { return one.second.is_sent; });
   most_rows_ = most_rows_ * 2 >= kMostRows ? 0 : most_rows_ * 2;
   delivered();
   save_drops();

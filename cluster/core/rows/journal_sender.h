@@ -31,7 +31,7 @@
 // A large file must not hold up all else: after kMostHoldMs, puts with few unsent blocks or none go first, each after
 // its own blocks (passing_files.h). Removals never do, or the near hosts would have neither the old data nor its new
 // form, as after `gzip`. Nor do the files of repositories and databases: a branch of git must follow its pack.
-// A file whose lock is to be given up passes at once, with its logs.
+// A file whose lock is to be given up goes ahead at once, together with its logs.
 #pragma once
 
 #include <cstdint>
@@ -156,7 +156,8 @@ class JournalSender : public Uses<Run, const Ring, const OwnDisk, Backlog, Effec
   void take_passing(std::uint64_t held, std::size_t limit, Part& part);
   /// Adds `put` to `part` if it may pass now, or to passing_ if its blocks may. Adds its lookups to `looks`.
   void let_pass(Put put, std::size_t most_blocks, Part& part, std::size_t& looks);
-  bool is_hurried(const Put& put) const;
+  /// Adds the hurried rows of each file together, ahead of their entries, once their blocks have gone.
+  void take_hurried(Part& part);
   /// Whether the put waits for blocks that do not stand before it: spared ones, or those that are left to another host.
   /// `awaits_journal`: the blocks in the journal count too.
   bool lacks_blocks(const Put& put, bool awaits_journal);

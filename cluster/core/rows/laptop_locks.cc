@@ -40,6 +40,8 @@ void LaptopLocks::ask(const Asker& asker, LockCall call) {
 /// The first attempt asks one gate, and is short. The others ask all, since a lock call may be repeated.
 void LaptopLocks::attempt(Errands::iterator errand) {
   auto near = gates();
+  // A node at rest would not ask for a long time whether a silent gate is back.
+  if (near.empty() && !ring_.needs_carriers()) run_.rest.watch(run_.now.mono_ms);
   if (near.empty() || errand->attempts == kMostLockAttempts) return finish(errand);
   const bool is_first = errand->attempts++ == 0;
   if (is_first) near.resize(1);
