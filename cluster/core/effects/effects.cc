@@ -57,7 +57,10 @@ void Effects::save(std::uint64_t origin, Batch batch, std::optional<ClientId> wr
   auto& log = disk_.changes;
   for (const auto& ref : batch.put_refs) {
     log.unswept_files(this).add(tree_ref_prefix(ref.row.volume, ref.tree.file_id));
-    if (log.account(this).doubt(ref.tree.file_id)) log.note_changed_file(ref.tree.file_id);
+    // Inventories pass such references to and fro for minutes, and none keeps a block from giving way.
+    const bool yields =
+        ref.has_ended && (ring_.placement.head().roams(ref.kept_for) || ring_.peers.healthy(ref.kept_for));
+    if (!yields && log.account(this).doubt(ref.tree.file_id)) log.note_changed_file(ref.tree.file_id);
   }
   for (const auto& ref : batch.drop_refs) log.note_changed_file(ref.tree.file_id);
   for (const auto& key : batch.erase_blocks) {

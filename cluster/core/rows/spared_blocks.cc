@@ -34,21 +34,21 @@ bool SparedBlocks::spare(const BlockHint& entry) {
   if (sends_all() || has(entry.key) || keys_.size() >= kMostSpared ||
       !superseded_.has(entry.key, disk_.put_at(entry.key)))
     return false;
-  keys_.insert(entry.key);
   leave_journal(entry);
   return true;
 }
 
 bool SparedBlocks::set_aside(const BlockHint& entry) {
   constexpr std::int64_t kRecalledMs = 3000;  // by then the verdict knows the row that has recalled the block
-  if (!has(entry.key)) return spare(entry);
-  if (run_.now.mono_ms - recalled_ms_ < kRecalledMs || !superseded_.has(entry.key, disk_.put_at(entry.key)))
-    return false;
+  if (has(entry.key) ? run_.now.mono_ms - recalled_ms_ < kRecalledMs : keys_.size() >= kMostSpared) return false;
+  // The time of its put does not count: a block may be put again after its root, and a later row would recall it.
+  if (may_be_here(entry.key) && !superseded_.has(entry.key, /*put_at=*/1)) return false;
   leave_journal(entry);
   return true;
 }
 
 void SparedBlocks::leave_journal(const BlockHint& entry) {
+  keys_.insert(entry.key);
   spared_in_ = run_.round();
   backlog_.journal_moves();
   effects_.save(run_.new_id(),
