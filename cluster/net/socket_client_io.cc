@@ -6,6 +6,7 @@
 // silent for good reason. The same question tells later that the own daemon is back, and whether what it reads is the
 // newest: until it is, another host's is better, if there is one.
 #include <fmt/format.h>
+#include <poll.h>
 #include <sys/epoll.h>
 #include <sys/socket.h>
 #include <unistd.h>
@@ -54,6 +55,11 @@ Error unavailable(const std::string& path, int error) {
 
 Encoded introduction_request(std::uint64_t id) {
   return encode(ClientFrame{id, kIntroduceTtlMs, {}, Request{AdminRequest{kIntroductionCommand, {}}}});
+}
+
+bool has_recall(const Received<ClientFrame>& frame) {
+  const auto* result = std::get_if<LockResult>(&std::get<Answer>(frame.value.body));
+  return result != nullptr && !result->recalled.empty();
 }
 
 }  // namespace
@@ -265,6 +271,12 @@ void SocketClient::Impl::read_socket() {
     io_.heard_ms = awake_ms();
     io_.retry_ms = 0;  // this daemon answers: if it goes away, ask at once for the next
   }
+  // The answer to a recall must know of each close(2) that the kernel has told of before.
+  constexpr int kMostEarlierRequests = 64;
+  pollfd kernel{watched_.fd, POLLIN, 0};
+  for (int left = std::ranges::any_of(frames, has_recall) ? kMostEarlierRequests : 0;
+       left > 0 && ::poll(&kernel, 1, 0) == 1; --left)
+    serve_watched();
   if (!frames.empty()) complete(std::move(frames));
   if (broken) detach();
 }

@@ -210,13 +210,20 @@ class Near(LabTest):
 class Roaming(Near):
     options = ("--roaming",)  # host 1 is near
 
-    # Between near hosts, the second program would find the database locked.
+    def use_offline(self, *statements):
+        """Online, the laptop would find the database locked."""
+        self.lab.cut(3)
+        try:
+            self.use(3, *statements)
+        finally:
+            self.lab.heal()
+
     def test_an_idle_database_keeps_the_commit_of_another_host(self):
         self.use(1, "pragma journal_mode=wal", "create table t(x)")
         with self.start(1) as idle:
             self.execute(idle, "insert into t values('desktop')")
             self.arrive(1, 3)
-            self.use(3, "insert into t values('laptop')")
+            self.use_offline("insert into t values('laptop')")
             self.arrive(3, 1)
             must("cat", self.path(1, "c.db"))
         self.assertEqual(self.rows(), {"desktop", "laptop"})
@@ -229,7 +236,7 @@ class Roaming(Near):
 
             def reader_removes_the_log():
                 # The writer's mount puts the files once more after a second. A reader across that leaves the log.
-                self.use(3, "select * from t")
+                self.use_offline("select * from t")
                 self.arrive(3, 1)
                 return not os.path.exists(self.path(1, "c.db-wal"))
             wait_until(reader_removes_the_log, 10, "the log has gone")
@@ -247,7 +254,7 @@ class Roaming(Near):
             self.execute(idle, "insert into t values('desktop')")
             must("rm", "-r", "snapshot/c.db-wal", "snapshot", cwd=self.path(1))
             self.arrive(1, 3)
-            self.use(3, "insert into t values('laptop')")
+            self.use_offline("insert into t values('laptop')")
             self.arrive(3, 1)
         self.assertEqual(self.rows(), {"desktop", "laptop"})
 
@@ -262,7 +269,7 @@ class Roaming(Near):
             self.lab.heal()
             wait_until(lambda: os.path.getsize(self.path(3, "c.db-wal")) > 0, 10, "the log of the database")
             self.arrive(1, 3)
-            self.use(3, "select * from t")
+            self.use_offline("select * from t")
             self.arrive(3, 1)
             self.execute(idle, "insert into t values('later')")
         self.assertEqual(self.rows(), {"desktop", "laptop", "later"})
