@@ -4,8 +4,8 @@
 // Invariants:
 //  - a range enters the table after the owners have granted it and the file has been read anew; a reservation
 //    does both for all ranges. It ends with a recall, or else at the next tick, and on a laptop after a lease unused;
-//  - a range leaves the lease after it has left the table and the near hosts have the file, or that has failed for
-//  long;
+//  - a range leaves the lease after it has left the table and the near hosts have the file, or that has failed
+//    for a minute;
 //  - once a lease may have lapsed, no lock moves the file to another version until all its locks have ended. So the
 //    writes of two hosts that both believed to hold a lock become siblings.
 //
@@ -125,7 +125,7 @@ class Locks {
   void listen();
   Task<Unit> hear_recalls();
   Task<Result<LockOutcome>> contend(Locked locked, LockRequestPtr request);
-  /// Widens the lease and reads the file anew. The caller has the turn, as for the next four.
+  /// Widens the lease and reads the file anew. The caller has the turn, as for all up to reserve().
   Task<Result<LockResult::Verdict>> take(Locked locked, LockWish wish);
   /// Does the part of take() that needs the owners.
   Task<Result<LockResult::Verdict>> take_from_owners(Locked locked, LockWish wish);

@@ -48,6 +48,41 @@ TEST_F(JournalTest, AWriteWaitsForNobodyAndGoesToOneHost) {
   EXPECT_EQ(node->only_here(), 0u);
 }
 
+TEST_F(JournalTest, AGateThatIsBusyMakesNoLockLocal) {
+  const auto verdict_while_busy = [this] {
+    answers.clear();
+    node->request(1, LockCall{kVolumeHome, "file", 1, 1, LockCall::Verb::kTake, {{0, 9, true}}}, 4000, now);
+    run();
+    while (const auto asked = answers.empty() ? next<Forward>(0) : std::nullopt)
+      receive(asked->to, asked->id, ForwardReply{Error{Errc::kBusy, "too busy"}});
+    return std::get<LockResult>(answers.at(0)).verdict;
+  };
+  const auto pass_seconds = [this](int count) {
+    while (count-- > 0) tick(1000), hear_peers();
+  };
+  for (const int seconds : {60, 6, 6}) {
+    EXPECT_EQ(verdict_while_busy(), LockResult::Verdict::kUndecided);
+    pass_seconds(seconds);
+  }
+  EXPECT_EQ(verdict_while_busy(), LockResult::Verdict::kNotShared);
+}
+
+TEST_F(JournalTest, TheLeaseOfARenamedFileStaysUntilItsOldNameIsSent) {
+  const auto delivery = [this] {
+    LockCall call{kVolumeHome, "file", 1, 1, LockCall::Verb::kDeliver};
+    call.rows = {{VolumeId{2}, "p", "k"}};
+    answers.clear();
+    node->request(1, call, 4000, now);
+    run();
+    return std::get<LockResult>(answers.at(0)).verdict;
+  };
+  remove("k");
+  EXPECT_EQ(delivery(), LockResult::Verdict::kRefused);
+  const auto first = part();
+  receive(first->to, first->id, WriteRowsReply{});
+  EXPECT_EQ(delivery(), LockResult::Verdict::kGranted);
+}
+
 TEST_F(JournalTest, RowsGatherOnlyWhenNoFullBatchWaits) {
   for (int i = 0; i < 40; ++i) put(std::to_string(i), {}, {version(Bytes(16 << 10, 'x'))});
   const auto full = part();

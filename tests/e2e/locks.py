@@ -306,6 +306,21 @@ class Roaming(Laptops):
             self.assertEqual(second.execute("select * from t").fetchall(), [(2, 0)])
         self.lab.agree(["db"], self.folder)
 
+    def test_fifty_files_are_locked_again_without_the_server(self):
+        names = [f"file{number}" for number in range(50)]
+        for name in names:
+            write(self.path(1, name), "")
+        self.lab.hold(dict.fromkeys(names, ""), self.folder)
+
+        def bytes_to_lock_all(times):
+            before = self.lab.status(2)["line"]["bytes_sent"]
+            for name in names * times:
+                with self.open(2, name) as file:
+                    self.assertTrue(gets(fcntl.flock, file, LOCK_EX))
+            return self.lab.status(2)["line"]["bytes_sent"] - before
+        first = bytes_to_lock_all(1)
+        self.assertLess(bytes_to_lock_all(10), first)  # only renewals go meanwhile
+
     def test_takeover_keeps_locks(self):
         self.check_takeover(2)
 

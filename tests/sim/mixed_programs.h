@@ -137,7 +137,8 @@ class Programs {
   bool has_diary_failed_ = false;  // nobody knows its mode then
   bool has_begun_log_ = false, has_parted_log_ = false, has_closed_ = false, has_opened_ = false;
   std::set<std::size_t> knows_log_, knows_closing_;  // hosts
-  std::map<SimMount*, std::uint64_t> lock_holders_;  // each with its unsure_locks() at the request
+  /// Each has its unsure_locks() at the request, and the time of that.
+  std::map<SimMount*, std::pair<std::uint64_t, std::int64_t>> lock_holders_;
 };
 
 }  // namespace kinfs::sim

@@ -67,12 +67,14 @@ Task<Unit> Programs::tally(SimMount& mount) {
   const LockRange whole{0, kLastLockByte, true};
   const auto request = std::make_shared<fs::LockRequest>(fs::Lock{whole, 1, file->handle, 1}, /*waits=*/true);
   const auto doubts = mount.client().unsure_locks();
+  const auto asked_us = world_.now_us();
   const auto outcome = co_await mount.files().locks().lock(request);
   if (outcome == fs::LockOutcome::kLocked) {
-    lock_holders_[&mount] = doubts;
+    lock_holders_[&mount] = {doubts, asked_us};
     const auto is_sure = [](const auto& holder) {
       const auto& client = holder.first->client();
-      return !client.roams() && !client.is_dead() && client.unsure_locks() == holder.second;
+      const auto [doubts_then, since_us] = holder.second;
+      return !client.is_dead() && client.unsure_locks() == doubts_then && client.offline_until_us() < since_us;
     };
     if (std::ranges::count_if(lock_holders_, is_sure) > 1) world_.complaints.insert("two hosts hold one lock");
     const auto text = co_await mount.files().read(file->handle, 0, kAllBytes);

@@ -4,7 +4,8 @@
 //  - each line that an editor has saved is in the document or in a sibling, unless a person has resolved a conflict;
 //  - another user reads no line in the history that was never open to that user, or whose folder is closed now;
 //  - another user reads no line behind a closed mode, whatever a host that has not seen the closing does to the mode;
-//  - two hosts with a majority never hold one lock, and a line written under the lock is overwritten by no other;
+//  - two hosts with a majority, or laptops that reach such hosts, never hold one lock; a line written under the lock
+//    is overwritten by no other;
 //  - a log lies beside the version of its database on which it was begun;
 //  - a line in a local folder is on its own host, and reaches no other;
 //  - a removed folder comes back only on the hosts that have local files in it (project.h);

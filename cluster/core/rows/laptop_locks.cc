@@ -12,6 +12,7 @@ namespace {
 constexpr std::int64_t kDeliveryMs = 1000;
 constexpr std::int64_t kOtherRowsMs = 500;
 constexpr std::int64_t kAvoidRefuserMs = 2000;
+constexpr std::int64_t kBusyGateMs = 10'000;
 constexpr int kMostLockAttempts = 6;  // a gate needs up to two seconds to give up on an owner
 }  // namespace
 
@@ -58,13 +59,20 @@ void LaptopLocks::attempt(Errands::iterator errand) {
 void LaptopLocks::answered(Errands::iterator errand, const Response<ForwardReply>& got) {
   const auto* result = got ? std::get_if<LockResult>(&got->answer) : nullptr;
   if (result == nullptr) {
-    if (!got.is_silent) avoided_ms_[got.from] = run_.now.real_ms() + kAvoidRefuserMs;
+    const auto* error = got ? std::get_if<Error>(&got->answer) : nullptr;
+    const bool is_busy = error != nullptr && error->code == Errc::kBusy;
+    const bool is_new = is_busy && run_.now.mono_ms - std::exchange(last_busy_ms_, run_.now.mono_ms) > kBusyGateMs;
+    if (is_new || (is_busy && !busy_since_ms_)) busy_since_ms_ = run_.now.mono_ms;
+    const bool may_pass = is_busy && run_.now.mono_ms - busy_since_ms_.value_or(0) < kBusyGateMs;
+    if (may_pass) errand->result = {LockResult::Verdict::kUndecided};
+    if (!got.is_silent && !may_pass) avoided_ms_[got.from] = run_.now.real_ms() + kAvoidRefuserMs;
     if (got.is_silent && errand->attempts > 1)
       avoided_ms_[got.from] = std::max(avoided_ms_[got.from], errand->asked_ms);
     if (errand->asked.empty()) attempt(errand);
     return;
   }
   gate_ = got.from;
+  busy_since_ms_.reset();
   errand->result = *result;
   const bool is_free =
       result->verdict == LockResult::Verdict::kGranted || result->verdict == LockResult::Verdict::kAlone;
@@ -127,8 +135,11 @@ bool LaptopLocks::settle(const Delivery& delivery) {
                           std::max(age_ms, journal_.held_for_ms()) < kOtherRowsMs;
   const bool is_offline = gates().empty();
   if (!is_offline && (has_own ? age_ms < kDeliveryMs : has_others)) return false;
-  const auto unsent = is_offline ? kNotShared : backlog_.journal_waits() ? kRefused : kUndecided;
-  net_.answer(run_.new_id(), delivery.asker, LockResult{has_own ? unsent : kGranted});
+  // A file that was renamed or removed keeps its place in the journal, and the mount keeps its lease meanwhile.
+  const bool awaits_turn = !delivery.rows.empty() && disk_.store.has_hint(kJournal, delivery.rows.front()) &&
+                           !disk_.row(delivery.rows.front()).value_or(Row()).is_live();
+  const auto unsent = is_offline ? kNotShared : awaits_turn || backlog_.journal_waits() ? kRefused : kUndecided;
+  net_.answer(run_.new_id(), delivery.asker, LockResult{has_own || awaits_turn ? unsent : kGranted});
   return true;
 }
 

@@ -5,7 +5,8 @@
 // own. Before a mount gives a range up, it has these rows *delivered*: the journal sends them before anything slow.
 //
 // If no near host says anything for about a second, the verdict is kNotShared. Later calls get that verdict at once,
-// until one of these hosts is heard again.
+// until one of these hosts is heard again. A gate that is busy for some seconds is not offline: the verdict is then
+// kUndecided.
 //
 // Threading: none.
 #pragma once
@@ -13,6 +14,7 @@
 #include <cstdint>
 #include <list>
 #include <map>
+#include <optional>
 #include <vector>
 
 #include "cluster/core/rows/journal.h"
@@ -62,6 +64,8 @@ class LaptopLocks : Uses<Run, const Ring, OwnDisk, const Backlog, const GuardRow
   Errands errands_;
   std::vector<Delivery> deliveries_;
   NodeId gate_{};
+  std::int64_t last_busy_ms_ = 0;
+  std::optional<std::int64_t> busy_since_ms_;  // the gates have answered nothing but kBusy since
   std::map<NodeId, std::int64_t> avoided_ms_;  // a host is no gate until it is heard after this Time::real_ms()
 };
 
