@@ -185,10 +185,6 @@ Task<Result<Attr>> Attributes::put_change(DirectoryId id, std::uint64_t node, Ch
   auto attributes = state->attributes;
   // The new version must have the rights of pending openings, or they would be lost.
   if (!attributes.openings.empty()) attributes = merge_attributes({.versions = state->row.versions});
-  if (attributes.of_later_release) {
-    co_return fail(Errc::kFormat,
-                   "the attributes of a directory were set by a later version of kinfs: upgrade this host");
-  }
   if (node == kRootNode && attributes.owner_set == Hlc{}) attributes.uid = top_uid_, attributes.gid = top_gid_;
   const auto before = attributes;
   if (change.uid) attributes.uid_set.reset();

@@ -195,9 +195,8 @@ Task<Result<Found>> Lookup::found(std::string name, Located located) {
   if (is_body(located.at)) name = located.shown->name;
   std::optional<DirectoryState> state;
   if (located.shown->entry.type == FileType::kDirectory) {
-    // This release does not know what it may do in there.
     if (located.shown->entry.unreadable) {
-      co_return fail(Errc::kFormat, name + " was made by a later version of kinfs: upgrade this host");
+      co_return fail(Errc::kFormat, name + " is damaged, and cannot be entered");
     }
     auto got = co_await shared_.rows.directory(located.shown->entry.directory_id, Freshness::kRecent);
     if (!got) co_return pass(std::move(got));

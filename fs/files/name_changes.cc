@@ -257,9 +257,6 @@ Task<Result<PlaceState>> NameChanges::check_empty(DirectoryId id, std::string na
   bool is_empty = !inside->has_names && (may_return || inside->unseen.empty());
   if (!is_empty && may_return) is_empty = co_await has_only_returned_folders(shared_.rows, *inside);
   if (!is_empty) co_return fail(Errc::kNotEmpty, name + " is not empty");
-  if (inside->place.place.of_later_release) {
-    co_return fail(Errc::kFormat, name + " was moved or removed by a later version of kinfs: upgrade this host");
-  }
   if (!inside->unseen.empty()) co_await release_own_folders(shared_.rows, id, *inside);
   co_return std::move(inside->place);
 }

@@ -188,7 +188,6 @@ Task<Result<Unit>> Reviver::keep_directory(DirectoryId id) {
   if (!known) co_return pass(std::move(known));
   auto place = known->place;
   if (place.life.removed) co_return changed_since_plan();
-  if (place.of_later_release) co_return Unit{};
   place.life = {std::max(shared_.client.next_hlc(), Hlc{place.life.changed.value + 1}), 0, false};
   auto noted = co_await shared_.rows.put_place_over_known(id, std::move(*known), std::move(place));
   if (!noted) co_return pass(std::move(noted));

@@ -61,9 +61,7 @@ Xattrs read_xattrs(const StoredXattrs& in) {
   return out;
 }
 
-bool are_too_new(const StoredXattrs& in) { return std::any_of(in.begin(), in.end(), has_unknown<format::Xattr>); }
-
-/// Changes what a move changes, and keeps all other fields, also those that this release does not know.
+/// Changes what a move changes, and keeps all other fields.
 Bytes encode_unreadable(const Entry& entry) {
   const Bytes& value = entry.unreadable->value;
   format::Entry out;
@@ -74,7 +72,6 @@ Bytes encode_unreadable(const Entry& entry) {
   return out.SerializeAsString();
 }
 
-/// Reads the fields of a directory's row that this release knows, and notes whether there are others.
 Result<DirectoryAttributes> read_attributes(ByteView bytes) {
   format::DirectoryAttributes in;
   if (auto ok = parse(in, bytes, "a directory's row"); !ok) return pass(std::move(ok));
@@ -86,11 +83,10 @@ Result<DirectoryAttributes> read_attributes(ByteView bytes) {
                           Hlc{in.mtime_set()},
                           Hlc{in.mode_set()},
                           Hlc{in.owner_set()},
-                          has_unknown(in) || are_too_new(in.xattrs()),
                           in.acl(),
                           read_xattrs(in.xattrs()),
                           in.atime_ns()};
-  out.of_later_release |= !out.local_rules.read(in);
+  out.local_rules.read(in);
   out.earlier_modes.insert(in.earlier_modes().begin(), in.earlier_modes().end());
   for (const auto& one : in.openings())
     out.openings.push_back({read_event(one.event()), one.bits(), one.has_new_owner()});
@@ -212,11 +208,6 @@ bool may_be_directory(ByteView value) {
 Result<Entry> decode_entry(ByteView bytes) {
   format::Entry in;
   if (auto ok = parse(in, bytes, "an entry"); !ok) return pass(std::move(ok));
-  if (has_unknown(in) || are_too_new(in.xattrs()) || (in.has_root() && has_unknown(in.root())) ||
-      (in.has_branch() &&
-       (has_unknown(in.branch()) || has_unknown(in.branch().event()) || has_unknown(in.branch().base())))) {
-    return too_new("an entry");
-  }
   Entry e;
   if (in.type() < format::Entry::REGULAR || in.type() > format::Entry::BLOCK_DEVICE) {
     return corrupt("an entry is of type " + std::to_string(in.type()) + ", which there is none of");
@@ -311,11 +302,7 @@ Bytes encode(const DirectoryAttributes& attributes) {
   return out.SerializeAsString();
 }
 
-Result<DirectoryAttributes> decode_attributes(ByteView bytes) {
-  auto out = read_attributes(bytes);
-  if (out && out->of_later_release) return too_new("a directory's row");
-  return out;
-}
+Result<DirectoryAttributes> decode_attributes(ByteView bytes) { return read_attributes(bytes); }
 
 DirectoryAttributes merge_attributes(const Row& row) {
   // A field that was never set by hand has clock 0. The version's own clock and event then decide, so that all
@@ -333,7 +320,6 @@ DirectoryAttributes merge_attributes(const Row& row) {
     if (v.tombstone) continue;
     const auto a = read_attributes(v.value);
     if (!a) continue;
-    out.of_later_release |= a->of_later_release;
     merge_xattrs(a->xattrs, &out.xattrs);
     if (take(atime, v.hlc, v)) out.atime_ns = a->atime_ns;
     out.local_rules.merge(a->local_rules);
@@ -391,14 +377,9 @@ Bytes encode(const Marker& marker) {
 Result<Marker> decode_marker(ByteView bytes) {
   format::Marker in;
   if (auto ok = parse(in, bytes, "a removal"); !ok) return pass(std::move(ok));
-  if (has_unknown(in)) return too_new("a removal");
   Marker m;
-  for (const auto& event : in.left()) {
-    if (has_unknown(event)) return too_new("a removal");
-    m.left.push_back(read_event(event));
-  }
+  for (const auto& event : in.left()) m.left.push_back(read_event(event));
   for (const auto& dot : in.left_dots()) {
-    if (has_unknown(dot)) return too_new("a removal");
     if (dot.counter() == 0) return corrupt("a removal names a version without a number");
     m.left_dots.push_back({NodeId{dot.node()}, dot.counter()});
   }
@@ -410,10 +391,7 @@ Result<Marker> decode_marker(ByteView bytes) {
     if (!place || !read_digest(in.link_id(), m.link.emplace().id)) return corrupt("a hard link has no name, or no id");
     m.link->place = std::move(*place);
   }
-  for (const auto& kept : in.kept()) {
-    if (has_unknown(kept) || has_unknown(kept.branch())) return too_new("a removal");
-    m.kept.emplace(read_event(kept.version()), read_branch(kept.branch()));
-  }
+  for (const auto& kept : in.kept()) m.kept.emplace(read_event(kept.version()), read_branch(kept.branch()));
   return m;
 }
 

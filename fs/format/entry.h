@@ -70,8 +70,7 @@ struct Branch {
   bool operator==(const Branch&) const = default;
 };
 
-/// The stored value of an entry that this release cannot read whole. A later release may have written it, or its bytes
-/// are damaged.
+/// The stored value of an entry that is damaged.
 struct Unreadable {
   Bytes value;
   std::optional<BlockTree> tree;
@@ -135,7 +134,6 @@ struct DirectoryAttributes {
   std::int64_t mtime_ns = 0;
   Hlc mtime_set;                  // when utimes set mtime_ns, which holds until a name in the directory changes
   Hlc mode_set, owner_set;        // for merging field by field: the later one wins
-  bool of_later_release = false;  // a version has fields that this release does not know: change nothing
   Bytes acl;                      // has the clock of the mode
   Xattrs xattrs;
   std::int64_t atime_ns = 0;  // as set by utimes, by the latest version; 0: never
@@ -177,7 +175,7 @@ Bytes encode(const Marker& marker);
 Entry unreadable_entry(const Version& version);
 /// False for the values of files, without decoding them.
 bool may_be_directory(ByteView value);
-/// Fail with kCorrupt for bytes that encode() does not make, and with kFormat for fields of a later version.
+/// Fail with kCorrupt for bytes that encode() does not make.
 Result<Entry> decode_entry(ByteView bytes);
 Result<DirectoryAttributes> decode_attributes(ByteView bytes);
 Result<Marker> decode_marker(ByteView bytes);

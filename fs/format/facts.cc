@@ -164,7 +164,6 @@ Bytes encode(const Facts& facts) {
 Result<Facts> decode_facts(const Version& version) {
   format::Facts in;
   if (auto ok = parse(in, version.facts, "the past of a file"); !ok) return pass(std::move(ok));
-  if (has_unknown(in)) return too_new("the past of a file");
   if (!is_well_formed(in)) return corrupt("the facts of a file contradict each other");
   const auto& own = version.event;
   Facts out;

@@ -110,7 +110,7 @@ struct Facts {
 /// Returns the facts of a version of any format. Facts that cannot be read are those of a new file, which replaces
 /// nothing.
 Facts facts_of(const Version& version);
-/// Reads Version::facts. Fails with kCorrupt for bytes that encode() does not make, and with kFormat for later fields.
+/// Reads Version::facts. Fails with kCorrupt for bytes that encode() does not make.
 Result<Facts> decode_facts(const Version& version);
 /// The result is never empty.
 Bytes encode(const Facts& facts);

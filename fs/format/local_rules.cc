@@ -95,15 +95,12 @@ void LocalRules::write(format::DirectoryAttributes& out) const {
   }
 }
 
-bool LocalRules::read(const format::DirectoryAttributes& in) {
-  bool knows_all = true;
+void LocalRules::read(const format::DirectoryAttributes& in) {
   for (const auto& rule : in.local_rules()) {
     set({rule.name(), rule.at_any_depth(), rule.is_pattern(), NodeId{rule.host()}, rule.host_name(),
          rule.is_deliberate(), rule.is_of_files()},
         rule.holds(), Hlc{rule.clock()});
-    knows_all &= !has_unknown(rule);
   }
-  return knows_all;
 }
 
 }  // namespace kinfs::fs

@@ -80,9 +80,9 @@ class LocalRules {
   void set(const LocalRule& rule, bool holds, Hlc clock);
   void merge(const LocalRules& other);
 
-  /// For the codec of DirectoryAttributes. read() returns false if a rule has fields of a later release.
+  /// For the codec of DirectoryAttributes.
   void write(format::DirectoryAttributes& out) const;
-  bool read(const format::DirectoryAttributes& in);
+  void read(const format::DirectoryAttributes& in);
 
   bool operator==(const LocalRules&) const = default;
 

@@ -14,12 +14,6 @@
 
 namespace kinfs::fs {
 
-/// Whether a later release has set fields of `m` that this one does not know. Messages inside it are not looked at.
-template <class Message>
-bool has_unknown(const Message& m) {
-  return !m.GetReflection()->GetUnknownFields(m).empty();
-}
-
 template <class Message>
 Result<void> parse(Message& out, ByteView bytes, const char* what) {
   if (bytes.size() > static_cast<std::size_t>(std::numeric_limits<int>::max()) ||
@@ -27,10 +21,6 @@ Result<void> parse(Message& out, ByteView bytes, const char* what) {
     return corrupt(std::string(what) + " does not parse: its bytes were cut or changed");
   }
   return {};
-}
-
-inline tl::unexpected<Error> too_new(const char* what) {
-  return fail(Errc::kFormat, std::string(what) + " has fields that this version of kinfs does not know: upgrade");
 }
 
 inline void write_place(const NamePlace& in, format::NamePlace& out) {

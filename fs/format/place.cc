@@ -24,11 +24,6 @@ void settle(std::vector<T>& all) {
   all.erase(from, from + static_cast<std::ptrdiff_t>(all.size() - kMostMoves));
 }
 
-bool is_of_later_release(const format::DirectoryPlace& in) {
-  return has_unknown(in) ||
-         std::any_of(in.moves().begin(), in.moves().end(), [](const auto& move) { return has_unknown(move); });
-}
-
 }  // namespace
 
 const Move* DirectoryPlace::now() const {
@@ -83,7 +78,6 @@ Result<DirectoryPlace> decode_place(ByteView bytes) {
   settle(out.moves);
   settle(out.void_moves);
   out.life = {Hlc{in.changed()}, in.mended(), in.removed()};
-  out.of_later_release = is_of_later_release(in);
   return out;
 }
 
@@ -95,7 +89,6 @@ DirectoryPlace merge_places(const Row& row) {
     std::move(one->moves.begin(), one->moves.end(), std::back_inserter(out.moves));
     out.void_moves.insert(out.void_moves.end(), one->void_moves.begin(), one->void_moves.end());
     out.life = std::max(out.life, one->life);
-    out.of_later_release |= one->of_later_release;
   }
   settle(out.moves);
   settle(out.void_moves);

@@ -36,7 +36,6 @@ struct DirectoryPlace {
     bool removed = false;
     auto operator<=>(const Life&) const = default;
   } life;
-  bool of_later_release = false;  // a version has fields that this release does not know: change nothing
 
   /// Returns the latest move that counts; null if none is known.
   const Move* now() const;

@@ -466,7 +466,6 @@ Task<Result<Mender::Directory>> Mender::look(DirectoryId id, std::set<RowId> nam
   if (!known) co_return pass(std::move(known));
   out.known = std::move(*known);
   out.place = out.known.place;
-  if (out.place.of_later_release) co_return Directory{};
   auto read = co_await read_names(id, &out);
   if (!read) co_return pass(std::move(read));
   learn(id, out.names, out.place);

@@ -512,9 +512,6 @@ Task<Result<bool>> RowClient::put_place_over_known(DirectoryId id, PlaceState be
 }
 
 Task<Result<bool>> RowClient::put_place(DirectoryId id, PlaceState before, DirectoryPlace place, PutOptions options) {
-  if (before.place.of_later_release) {
-    co_return fail(Errc::kFormat, "the place of a directory was noted by a later version of kinfs: upgrade this host");
-  }
   auto shown = std::make_shared<RowState>();
   shown->row = std::move(before.row);
   std::vector<Dot> dots;

@@ -28,7 +28,7 @@ class Decider {
       : client_(client), env_(env), rows_(rows), blocks_(blocks) {}
 
   /// Returns the present row of `file`. Its names are in the order of the file's siblings. Fails with kNotFound if the
-  /// file has other versions by now, and with kRefused if it is no single file, or of a later release.
+  /// file has other versions by now, and with kRefused if it is no single file, or is damaged.
   Task<Result<Contest>> look(DirectoryId directory, settle::File file);
   /// Keeps the name with the number `kept`, with `text` as its content if that is set. Fails with kNotFound, and
   /// changes nothing, if the row has changed.

@@ -117,10 +117,6 @@ TEST(Entry, RefusesWhatIsNeverWritten) {
   EXPECT_TRUE(refused([](Entry& e) { e.type = FileType::kSocket; }));
   EXPECT_TRUE(refused([](Entry& e) { e.type = FileType::kSymlink; }));  // a zero byte in its target
   EXPECT_EQ(decode_entry("").error().code, Errc::kCorrupt);
-  // Field 500, which nobody knows yet.
-  EXPECT_EQ(decode_entry(encode(small_file()) + "\xa0\x1f\x01").error().code, Errc::kFormat);
-  EXPECT_EQ(decode_marker(encode(Marker{}) + "\xa0\x1f\x01").error().code, Errc::kFormat);
-  EXPECT_EQ(decode_attributes("\xa0\x1f\x01").error().code, Errc::kFormat);
   EXPECT_EQ(decode_attributes("\xff").error().code, Errc::kCorrupt);
 }
 
@@ -227,11 +223,11 @@ TEST(Keys, NodeIdsDiffer) {
   EXPECT_NE(directory_id(root_directory(), "a", 1), directory_id(root_directory(), "a", 2));
 }
 
-TEST(Entry, AMoveKeepsTheFieldsOfALaterRelease) {
-  const Bytes later = "\xa2\x06\x03new";  // field 100
+TEST(Entry, AMoveKeepsTheFieldsOfADamagedEntry) {
+  const Bytes damage = "\x10\xff\xff\x07";  // a mode with more than permission bits
   Version version;
   version.event = event(7, 9);
-  version.value = encode(small_file()) + later;
+  version.value = encode(small_file()) + damage;
   version.tree = BlockTree{"id", 1, sha256("root")};
   auto e = unreadable_entry(version);
   EXPECT_EQ(e.size, small_file().size);
@@ -240,27 +236,13 @@ TEST(Entry, AMoveKeepsTheFieldsOfALaterRelease) {
   e.branch.reset();
   e.generation = 9;
   const auto moved = encode(e);
-  EXPECT_NE(moved.find(later), Bytes::npos);
-  EXPECT_EQ(decode_entry(moved).error().code, Errc::kFormat);
+  EXPECT_NE(moved.find(damage), Bytes::npos);
+  EXPECT_EQ(decode_entry(moved).error().code, Errc::kCorrupt);
   auto expected = small_file();
   expected.branch.reset();
   expected.generation = 9;
-  EXPECT_EQ(moved.size(), (encode(expected) + later).size());
-}
-
-TEST(Entry, AttributesOfALaterReleaseHoldAndAreNotChanged) {
-  DirectoryAttributes attributes;
-  attributes.mode = 0700;
-  attributes.uid = 7;
-  Row row;
-  Version version;
-  version.event = event(7, 9);
-  version.value = encode(attributes) + "\xa2\x06\x03new";
-  add_version(row, version, {NodeId{1}, 1});
-  const auto merged = merge_attributes(row);
-  EXPECT_EQ(merged.mode, 0700u);
-  EXPECT_EQ(merged.uid, 7u);
-  EXPECT_TRUE(merged.of_later_release);
+  expected.mode = 0x1ffff;
+  EXPECT_EQ(moved, encode(expected));
 }
 
 }  // namespace

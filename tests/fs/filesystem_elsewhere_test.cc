@@ -1,4 +1,4 @@
-// Tests open files that other hosts change, writes that the cluster refuses for good, and files of a later release.
+// Tests open files that other hosts change, writes that the cluster refuses for good, and damaged entries.
 #include <gtest/gtest.h>
 
 #include <algorithm>
@@ -25,8 +25,8 @@ class Elsewhere : public Hosts {
     later();
     return *file;
   }
-  /// Writes the row of `name` anew, as a release does that has one more field.
-  void make_later(const std::string& name) {
+  /// Writes the row of `name` anew, with a mode that has more than permission bits.
+  void damage(const std::string& name) {
     const auto key = partition_key(root_directory());
     const auto got = cluster.wait(a.client.get(kVolumeHome, key, sort_key(name)));
     ASSERT_TRUE(got);
@@ -36,7 +36,7 @@ class Elsewhere : public Hosts {
     version.event = a.client.next_event();
     version.hlc = a.client.next_hlc();
     version.dot = {};
-    version.value += kLater;
+    version.value += kDamage;
     std::vector<RowPut> rows;
     rows.push_back(RowPut{sort_key(name), superseding(got->row, old), {version}, {}});
     ASSERT_TRUE(cluster.wait(a.client.put(kVolumeHome, key, std::move(rows), {})));
@@ -45,9 +45,9 @@ class Elsewhere : public Hosts {
   /// Whether the row of `name` still has the field.
   bool is_whole(const std::string& name) {
     const auto got = cluster.wait(b.client.get(kVolumeHome, partition_key(root_directory()), sort_key(name)));
-    return got && got->row.versions.size() == 1 && got->row.versions[0].value.find(kLater) != Bytes::npos;
+    return got && got->row.versions.size() == 1 && got->row.versions[0].value.find(kDamage) != Bytes::npos;
   }
-  const Bytes kLater = "\xa2\x06\x03new";
+  const Bytes kDamage = "\x10\xff\xff\x07";
 };
 
 // --- removed while open ---
@@ -330,17 +330,17 @@ TEST_F(Elsewhere, WhatNoProgramCanBeToldIsNamed) {
   agree({});
 }
 
-// --- a later release ---
+// --- damaged entries ---
 
-TEST_F(Elsewhere, AFileOfALaterReleaseIsListedMovedAndNotOpened) {
+TEST_F(Elsewhere, ADamagedFileIsListedMovedAndNotOpened) {
   MUST(a.write("f", "data"));
-  make_later("f");
+  damage("f");
   agree({"f"});
   EXPECT_EQ(b.stat("f")->size, 4u);
   for (const auto& flags : {OpenFlags{true, false, false, false}, kWrite, OpenFlags{false, true, true, false}}) {
     const auto opened = b.open("f", flags);
     ASSERT_FALSE(opened);
-    EXPECT_EQ(opened.error().code, Errc::kFormat);
+    EXPECT_EQ(opened.error().code, Errc::kCorrupt);
   }
   Change change;
   change.mode = 0600;
@@ -353,10 +353,10 @@ TEST_F(Elsewhere, AFileOfALaterReleaseIsListedMovedAndNotOpened) {
   agree({});
 }
 
-TEST_F(Elsewhere, ADirectoryWithAFileOfALaterReleaseIsNotEmpty) {
+TEST_F(Elsewhere, ADirectoryWithADamagedFileIsNotEmpty) {
   MUST(a.mkdir("d"));
   MUST(a.write("f", "data"));
-  make_later("f");
+  damage("f");
   MUST(b.mv("f", "d/f"));
   later();
   const auto removed = c.rmdir("d");
@@ -365,10 +365,10 @@ TEST_F(Elsewhere, ADirectoryWithAFileOfALaterReleaseIsNotEmpty) {
   agree({"f"}, "d");
 }
 
-TEST_F(Elsewhere, ADirectoryOfALaterReleaseIsListedAndNotEntered) {
+TEST_F(Elsewhere, ADamagedDirectoryIsListedAndNotEntered) {
   MUST(a.mkdir("d"));
   MUST(a.write("d/f", "data"));
-  make_later("d");
+  damage("d");
   agree({"d"});
   EXPECT_FALSE(b.lookup("d"));
   EXPECT_FALSE(b.rmdir("d"));

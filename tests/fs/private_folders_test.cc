@@ -201,7 +201,8 @@ TEST_F(PrivateFolders, AClosingAlsoHoldsIfOneSideHasWrittenOldData) {
     }
     cluster.rewrite([&](Version& version) {
       auto attributes = decode_attributes(version.value);
-      if (version.host != name || !attributes || attributes->earlier_modes.empty()) return;
+      if (version.host != name || decode_entry(version.value) || !attributes || attributes->earlier_modes.empty())
+        return;
       attributes->earlier_modes.clear();
       version.value = encode(*attributes);
     });

@@ -247,7 +247,7 @@ Result<void> TreeExport::linked(const fs::Shown& pointer, const OpenPath& to) {
 
 Result<void> TreeExport::file(const fs::Entry& entry, const OpenPath& to, const std::string& name) {
   using Type = fs::FileType;
-  if (entry.unreadable) return stays(to.path_of(name), "is left out: it is damaged, or needs a later version of kinfs");
+  if (entry.unreadable) return stays(to.path_of(name), "is left out: it is damaged");
   if (entry.type == Type::kRegular) {
     if (auto written = regular(entry, to, name); !written) return written;
   } else if (entry.type == Type::kSymlink) {
