@@ -10,7 +10,8 @@ add_library(kinfs_fs STATIC format/entry.cc format/file_time.cc format/keys.cc f
             rows/unsynced_rows.cc files/attributes.cc files/block_holder.cc files/file_loader.cc files/filesystem.cc
             files/inode_table.cc files/listings.cc files/lookup.cc files/name_changes.cc files/node_numbers.cc
             files/open_file.cc files/follower.cc files/open_files.cc files/publisher.cc files/renames.cc files/shared.cc
-            mount/directory_log.cc mount/mount_table.cc mount/system_env.cc files/coherence.cc locks/kept_locks.cc
+            mount/directory_log.cc mount/mount_table.cc mount/system_env.cc files/coherence.cc
+            files/moved_in.cc locks/kept_locks.cc
             locks/lock_table.cc files/locks.cc files/patches.cc files/writers.cc format/access.cc mount/mount_note.cc
             files/path_check.cc
             format/facts.cc format/step.cc files/draft.cc rows/put_checks.cc format/tops.cc)

@@ -88,6 +88,7 @@ Task<Result<Created>> Filesystem::try_create(std::uint64_t parent, std::string n
   if ((flags.exclusive || flags.append) && !shared_.rows.follows() && !shared_.rows.is_filling(in, caller.thread)) {
     auto made = co_await names_.make(parent, name, entry, caller, /*is_open=*/flags.write);
     if (made) {
+      note_made(parent, made->attr, caller);
       flags.has_made = true;
       if (const auto row = shared_.rows.known(RowId{in, name})) {
         row->looked_up_by = caller.thread;
@@ -105,7 +106,15 @@ Task<Result<Created>> Filesystem::try_create(std::uint64_t parent, std::string n
     located = co_await lookup_.resolve(in, name, Freshness::kRecent, caller.thread);
   if (!located) co_return pass(std::move(located));
   if (located->exists()) co_return co_await open_existing(name, std::move(*located), flags, caller, may_open);
-  co_return co_await open_new(std::move(*located), std::move(entry), flags, caller);
+  auto made = co_await open_new(std::move(*located), std::move(entry), flags, caller);
+  if (made) note_made(parent, made->found.attr, caller);
+  co_return made;
+}
+
+void Filesystem::note_made(std::uint64_t parent, const Attr& attr, const Caller& caller) {
+  const auto directory = shared_.directory_of(parent);
+  if (const auto* folder = directory ? shared_.rows.known(*directory) : nullptr)
+    moved_in_.made(attr, folder->attributes, caller);
 }
 
 Task<Result<Created>> Filesystem::create(std::uint64_t parent, std::string name, std::uint32_t mode, OpenFlags flags,

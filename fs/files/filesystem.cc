@@ -418,6 +418,7 @@ Task<Result<Unit>> Filesystem::change_file(FilePtr file, Change change, std::uin
 
 Task<Result<Attr>> Filesystem::setattr(std::uint64_t node, Change change, std::uint64_t handle, Caller caller) {
   const auto admitted = co_await gate_.enter();
+  change = moved_in_.adjusted(node, std::move(change), caller, shared_.env.mono_ms());
   if (auto* inode = shared_.inodes.find(node); inode != nullptr && inode->directory()) {
     co_return co_await attributes_.change_directory(DirectoryId(inode->id), node, change);
   }
@@ -548,7 +549,9 @@ Task<Result<Found>> Filesystem::mkdir(std::uint64_t parent, std::string name, st
   Entry entry;
   entry.type = FileType::kDirectory;
   entry.mode = mode;
-  co_return co_await names_.make(parent, std::move(name), std::move(entry), caller);
+  auto made = co_await names_.make(parent, std::move(name), std::move(entry), caller);
+  if (made) note_made(parent, made->attr, caller);
+  co_return made;
 }
 
 Task<Result<Found>> Filesystem::mknod(std::uint64_t parent, std::string name, FileType type, std::uint32_t mode,

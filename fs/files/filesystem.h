@@ -52,6 +52,7 @@
 #include "fs/files/local_rename.h"
 #include "fs/files/locks.h"
 #include "fs/files/lookup.h"
+#include "fs/files/moved_in.h"
 #include "fs/files/name_changes.h"
 #include "fs/files/node_numbers.h"
 #include "fs/files/open_files.h"
@@ -245,6 +246,7 @@ class Filesystem {
   Task<Result<Unit>> truncate(FilePtr file, std::uint64_t size, std::uint64_t handle, Caller caller);
   Task<Result<std::size_t>> write_in_memory(FilePtr file, std::uint64_t handle, std::uint64_t offset, Bytes data,
                                             bool append, Caller caller);
+  void note_made(std::uint64_t parent, const Attr& attr, const Caller& caller);
   Task<Result<Unit>> change_file(FilePtr file, Change change, std::uint64_t handle, Caller caller);
 
   ChangeGate gate_;
@@ -262,6 +264,7 @@ class Filesystem {
   FileHandles by_handle_{shared_, files_, numbers_, lookup_, attributes_};
   UnreadVersions unread_{shared_, files_};
   RoomCheck room_{shared_};
+  MovedIn moved_in_;
   NameChanges names_{shared_, files_, numbers_, publisher_, lookup_, attributes_, unread_};
   Renames renames_{shared_, files_, numbers_, holder_, publisher_, lookup_, names_, attributes_, unread_};
   Links links_{shared_, files_, lookup_, names_, renames_};

@@ -88,6 +88,8 @@ bool has_full_group(ByteView acl) {
   return false;
 }
 
+std::uint32_t permissions_of_group(const Rights& rights) { return group_class_of(rights).at({ACL_GROUP_OBJ, kNoId}); }
+
 std::uint32_t permissions_of_all(const Rights& rights) {
   auto out = rights.mode & 07;
   for (const auto& [who, permissions] : group_class_of(rights)) out &= permissions;

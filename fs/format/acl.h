@@ -23,6 +23,8 @@ Bytes acl_of(const Rights& rights);
 Bytes acl_of_mode(std::uint32_t mode);
 /// Whether some group has all permissions in `acl`, before its mask.
 bool has_full_group(ByteView acl);
+/// Returns the permissions, from 0 to 7, of the file's own group.
+std::uint32_t permissions_of_group(const Rights& rights);
 /// Returns the permissions, from 0 to 7, that everybody but the owner has.
 std::uint32_t permissions_of_all(const Rights& rights);
 /// Returns the rights of a file that is made with `mode`. `default_acl` is that of its directory, or null.

@@ -1,5 +1,5 @@
 # The file layer over a ring that keeps its promises (fake_client.h): no kernel, no sockets, no threads.
-add_executable(fs_test fake_client.cc entry_test.cc file_time_test.cc place_test.cc siblings_test.cc
+add_executable(fs_test fake_client.cc entry_test.cc moved_in_test.cc file_time_test.cc place_test.cc siblings_test.cc
                file_content_test.cc lock_table_test.cc lru_map_test.cc task_test.cc lineage_test.cc
                mount_table_test.cc name_index_test.cc)
 target_link_libraries(fs_test PRIVATE kinfs_fs GTest::gtest GTest::gtest_main)

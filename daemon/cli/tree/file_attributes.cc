@@ -10,6 +10,7 @@
 #include <cerrno>
 #include <map>
 #include <sstream>
+#include <thread>
 
 #include "daemon/cli/common/session.h"
 #include "fs/format/acl.h"
@@ -140,6 +141,16 @@ Result<void> copy_attributes(const OpenPath& from, const OpenPath& to, Keeping& 
   return from.status().and_then([&](const FileStatus& st) { return copy_attributes(from, st, to, keeping); });
 }
 
+/// As utimensat(2). It takes another thread, or a group's folder would adjust the copy's rights (fs/files/moved_in.h).
+static int give_times(const std::string& path, const FileStatus& st) {
+  int error = 0;
+  std::thread([&] {
+    if (::utimensat(AT_FDCWD, path.c_str(), std::array{st.st_atim, st.st_mtim}.data(), 0) != 0) error = errno;
+  }).join();
+  errno = error;
+  return error == 0 ? 0 : -1;
+}
+
 Result<void> copy_attributes(const OpenPath& from, const FileStatus& st, const OpenPath& to, Keeping& keeping) {
   // The owner comes first, because chown(2) clears capabilities and set-user bits.
   if (!give_owner(to, st, keeping.keep())) return failure_at("keep the owner and group of", from.path());
@@ -151,7 +162,7 @@ Result<void> copy_attributes(const OpenPath& from, const FileStatus& st, const O
   const bool adapts = keeping.keep() == Keep::kWhatDiskCan;
   const auto fails = [&](int result) { return result != 0 && (!adapts || !is_declined()); };
   if ((!S_ISLNK(st.st_mode) && fails(::chmod(path.c_str(), mode_for_copy(st, *given) & *allowed))) ||
-      fails(::utimensat(AT_FDCWD, path.c_str(), std::array{st.st_atim, st.st_mtim}.data(), 0))) {
+      fails(give_times(path, st))) {
     return failure_at("copy the attributes of", from.path());
   }
   if (!adapts) return {};
