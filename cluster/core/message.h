@@ -91,6 +91,8 @@ struct AdmitRequest {
   Member member;
   bool roams = false;
   bool only_asks = false;  // whether the host is still a member: one that is none is refused
+  /// With `only_asks`, a laptop that this host has never heard of is admitted all the same; see Role::floor_limit.
+  std::optional<Hlc> floor_limit = {};
 };
 /// Removes a member, or changes its share of the data. Answered with Admitted as soon as the change cannot be lost; the
 /// data moves after that.
@@ -102,11 +104,12 @@ struct ChangeMemberRequest {
     kRoam = 4,    // the host roams from now on (layout/layout.h)
     kStay = 5,    // the host is a near host from now on
     kBan = 6,     // the host was stolen: no member speaks with it any more (members/bans.h)
+    kRemove = 7,  // likewise, but its changes and the hosts that it let in stay valid
   };
   std::string host;  // name, or id in 16 hexadecimal digits
   Change change = Change::kLeave;
-  // kExcuse: also when only half of the hosts or fewer can be reached. kLeave: the daemon does not refuse for the local
-  // folders that the caller's count has named.
+  // kExcuse and kRemove: also a near host that answers, or when only half of the hosts or fewer can be reached. kLeave:
+  // the daemon does not refuse for the local folders that the caller's count has named.
   bool force = false;
   std::uint32_t weight = 1;  // at most kMaxWeight
   std::string zone;

@@ -422,6 +422,7 @@ bool Node::shows_to(NodeId host) const { return parts_->membership.shows_to(host
 std::vector<BanView> Node::bans() const { return parts_->bans.view(); }
 std::vector<NodeId> Node::cloned() const { return parts_->clones.cloned(); }
 void Node::dismiss_clones() { parts_->clones.dismiss(); }
+bool Node::is_stolen(NodeId host) const { return parts_->ring.bans.is_stolen(host); }
 bool Node::is_banned(NodeId host) const { return parts_->ring.bans.has(host); }
 bool Node::needs_force(NodeId host) const { return parts_->membership.objection_to_excuse(host, false).has_value(); }
 bool Node::roams(NodeId host) const { return parts_->ring.placement.head().roams(host); }
@@ -479,5 +480,6 @@ std::size_t Node::beyond_repair() const { return parts_->scrub.beyond_repair(); 
 std::size_t Node::rows_waiting() const { return parts_->scrub.rows_waiting(); }
 std::int64_t Node::time_ms() const { return parts_->horizon.time_ms(); }
 Hlc Node::horizon() const { return parts_->horizon.least(); }
+Hlc Node::floor_limit() const { return parts_->horizon.known_limit(); }
 
 }  // namespace kinfs::cluster

@@ -102,6 +102,7 @@ class Node {
   /// The hosts that are shut out. The runner must end their connections, and those of their clients.
   std::vector<BanView> bans() const;
   bool is_banned(NodeId host) const;
+  bool is_stolen(NodeId host) const;
   /// The members whose key two machines use (upkeep/clones.h); this node may be one.
   std::vector<NodeId> cloned() const;
   /// Takes one machine of each for gone, with its unsent changes. The next tick saves that.
@@ -206,6 +207,8 @@ class Node {
   std::optional<std::vector<BlockKey>> missed_blocks() const;
   /// Every member knows of all removals with a clock up to this one (horizon.h); 0 when a member's horizon is unknown.
   Hlc horizon() const;
+  /// A member that this host has not met may lack versions with a later clock (Horizon::limit).
+  Hlc floor_limit() const;
   /// The time by this host's clock, or by most members' clocks when this one is far ahead of them (horizon.h).
   std::int64_t time_ms() const;
   std::vector<Member> members() const;

@@ -79,6 +79,8 @@ enum class PlantedBug : std::uint32_t {
   kGossipBans,            // a node learns of a theft by gossip alone, and not by the first message
   kForgetBans,            // a start forgets which hosts were stolen
   kTrustAccomplices,      // a host that a stolen one lets in stays a member
+  kKeepFloors,            // floors stay where they have risen to without a laptop that nobody knew of
+  kDistrustRemoved,       // the removal of a host counts as a theft
   kIgnoreInviter,         // a member that is given a new code drops the gossip of the host that has printed it
   kFloodThinLine,         // the line of a roaming host is taken for a fast one
   kRememberRowsAlone,     // a journal sends remembered rows before their blocks

@@ -206,7 +206,8 @@ void route(NodeParts& node, const Asker& asker, Request request) {
                  [&](LockCall& r) { route_lock(node, asker, std::move(r)); },
                  [&](AdmitRequest& r) { node.membership.admit(asker, std::move(r)); },
                  [&](ChangeMemberRequest& r) {
-                   if (r.change == ChangeMemberRequest::Change::kBan) return node.bans.ban(asker, r.host);
+                   using enum ChangeMemberRequest::Change;
+                   if (r.change == kBan || r.change == kRemove) return node.bans.ban(asker, r);
                    node.membership.change(asker, r);
                  },
                  [&](VolumesRequest& r) { node.volumes.ask(asker, r); },

@@ -117,6 +117,7 @@ void Dialler::look_at_monitors() {
   for (auto* line : {&line_, &spare_}) {
     const bool stood = line->stands();
     if (line->is_open() && line->look() != ZmqEvent::kNone && (stood || line->stands())) shared_.lines_change();
+    is_refused_ = (is_refused_ || line->is_refused()) && !line->stands();
   }
 }
 
@@ -202,6 +203,7 @@ void Dialler::look_at_trials() {
   for (auto next = trials_.begin(); next != trials_.end();) {
     auto& [address, trial] = *next++;
     if (trial.look() == ZmqEvent::kBroke || trial.lost(EventLoop::mono_ms()) || works()) {
+      is_refused_ |= trial.is_refused();
       end_trial(address);
     } else if (trial.stands()) {
       best_ = address;

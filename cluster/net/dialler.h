@@ -59,6 +59,8 @@ class Dialler {
   ZmqLine& carrier() { return is_stalled_ && spare_.stands() ? spare_ : line_; }
   /// Whether that one stands, and is not stalled.
   bool works() const { return is_stalled_ ? spare_.stands() : line_.stands(); }
+  /// Whether the peer has said that this host is shut out, and no connection to it has stood since.
+  bool is_refused() const { return is_refused_; }
   /// Returns the address that is dialled first.
   const std::string& address() const { return best_; }
   bool can_receive();
@@ -89,6 +91,7 @@ class Dialler {
   bool is_stalled_ = false;                // line_, at the last tick
   bool is_wanted_ = false;                 // since it was last dialled
   bool is_shut_ = false;
+  bool is_refused_ = false;
   std::int64_t stalled_ms_ = 0, dialled_ms_ = 0, next_search_ms_ = 0, search_pause_ms_ = 0;
 };
 

@@ -28,12 +28,13 @@ void ZmqLine::close() {
   dialled_.socket.close();
   dialled_.monitor.close();
   descriptor_ = monitor_descriptor_ = tcp_fd_ = -1;
+  zap_status_ = 0;
   stands_ = false;
 }
 
 ZmqEvent ZmqLine::look() {
   const bool was_connected = is_connected();
-  const auto event = dialled_.monitor.receive_event(tcp_fd_);
+  const auto event = dialled_.monitor.receive_event(tcp_fd_, &zap_status_);
   if (event == ZmqEvent::kNone && is_connected() == was_connected) return event;
   stands_ = event == ZmqEvent::kStands;
   reopen_at_ms_ = EventLoop::mono_ms() + kReopenMs + (is_connected() ? kHandshakeMs : 0);

@@ -28,6 +28,8 @@ class ZmqLine {
   /// Call it when the monitor's descriptor fires, and once after open().
   ZmqEvent look();
   bool stands() const { return stands_; }
+  /// Whether the other end has said in the handshake that this host is shut out.
+  bool is_refused() const { return zap_status_ == kZapShutOut; }
   /// Whether TCP has connected; the handshake may be under way.
   bool is_connected() const { return tcp_fd_ >= 0; }
   /// Whether the connection stands, and TCP has repeated its data several times without an acknowledgement.
@@ -47,6 +49,7 @@ class ZmqLine {
   int descriptor_ = -1;
   int monitor_descriptor_ = -1;
   int tcp_fd_ = -1;
+  int zap_status_ = 0;
   bool stands_ = false;
   std::int64_t reopen_at_ms_ = 0;
 };

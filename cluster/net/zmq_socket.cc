@@ -263,7 +263,7 @@ bool ZmqSocket::receive(ZmqMessage& message, bool routed) {
   return true;
 }
 
-ZmqEvent ZmqSocket::receive_event(int& tcp_fd) {
+ZmqEvent ZmqSocket::receive_event(int& tcp_fd, int* zap_status) {
   auto last = ZmqEvent::kNone;
   for (;;) {
     ZmqPart event;  // its number (2 bytes) and value; the endpoint follows
@@ -280,6 +280,10 @@ ZmqEvent ZmqSocket::receive_event(int& tcp_fd) {
     std::memcpy(&value, event.view().data() + sizeof number, sizeof value);
     if (number == ZMQ_EVENT_CONNECTED || number == ZMQ_EVENT_LISTENING) {
       tcp_fd = value;
+      continue;
+    }
+    if (number == ZMQ_EVENT_HANDSHAKE_FAILED_AUTH) {
+      if (zap_status != nullptr) *zap_status = value;
       continue;
     }
     if (number == ZMQ_EVENT_DISCONNECTED) tcp_fd = -1;
@@ -413,7 +417,8 @@ Result<ZmqDialled> ZmqContext::dial(const std::string& name, const std::string& 
     socket.set(zmq::sockopt::reconnect_ivl_max, kReconnectMaxMs);
     socket.set(zmq::sockopt::curve_serverkey, buffer_of(server_key));
     what = fmt::format("cannot watch the connection to {}", name);
-    out.monitor = monitor_of(out.socket, ZMQ_EVENT_CONNECTED | ZMQ_EVENT_HANDSHAKE_SUCCEEDED | ZMQ_EVENT_DISCONNECTED);
+    out.monitor = monitor_of(out.socket, ZMQ_EVENT_CONNECTED | ZMQ_EVENT_HANDSHAKE_SUCCEEDED |
+                                             ZMQ_EVENT_HANDSHAKE_FAILED_AUTH | ZMQ_EVENT_DISCONNECTED);
     if (who == Dials::kOtherHost) {
       what = fmt::format("cannot wait for {} at {}", name, address);
       socket.bind(address);

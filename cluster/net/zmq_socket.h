@@ -56,6 +56,9 @@ struct ZmqMessage {
   std::size_t parts = 0;  // without the route; parts after the second are dropped
 };
 
+/// The status with which a host refuses a key that is shut out. ZeroMQ passes nothing but 400 and 500 to the dialler.
+inline constexpr int kZapShutOut = 500;
+
 /// The news of a monitor about its connection.
 enum class ZmqEvent { kNone, kStands, kBroke };
 
@@ -82,8 +85,9 @@ class ZmqSocket {
   bool receive(ZmqPart& part);
   bool receive(ZmqMessage& message, bool routed);
   /// For a monitor: returns the last event since the last call. Sets `tcp_fd` when a TCP connection was made, before
-  /// its handshake, and to -1 when that has ended. The descriptor stays ZeroMQ's.
-  ZmqEvent receive_event(int& tcp_fd);
+  /// its handshake, and to -1 when that has ended. The descriptor stays ZeroMQ's. Sets `zap_status` when the other
+  /// end has refused this one's key.
+  ZmqEvent receive_event(int& tcp_fd, int* zap_status = nullptr);
 
   // These three are for a socket of ZmqContext::listen().
   /// Also dials `address`, once a second until it answers. Fails with kRefused if the address is invalid.

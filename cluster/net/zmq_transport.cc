@@ -305,9 +305,9 @@ void ZmqTransport::Impl::answer_zap() {
       ++counters.unauthenticated;
       log_refusal(request.size() > 3 ? request[3] : "?", curve ? request[6] : "", host);
     }
+    const auto status = std::to_string(known ? 200 : banned.contains(host) ? kZapShutOut : 400);
     const std::array<Bytes, 6> answer{
-        "1.0",  request.size() > 1 ? request[1] : Bytes{}, known ? "200" : "400", known ? "OK" : "not a member", who,
-        Bytes{}};
+        "1.0", request.size() > 1 ? request[1] : Bytes{}, status, known ? "OK" : "not a member", who, Bytes{}};
     for (std::size_t i = 0; i < answer.size(); ++i) {
       ZmqPart part{ByteView(answer[i])};
       (void)zap.send(part, i + 1 < answer.size());
@@ -643,7 +643,8 @@ void ZmqTransport::set_addresses(NodeId member, std::vector<std::string> address
 ZmqTransport::Ends ZmqTransport::ends_of(NodeId member) const {
   if (!impl_->peers.contains(member)) return {};
   const auto& peer = impl_->peers.at(member);
-  return {peer.dialler->works() ? std::optional(peer.dialler->address()) : std::nullopt, peer.source};
+  return {peer.dialler->works() ? std::optional(peer.dialler->address()) : std::nullopt, peer.source,
+          peer.dialler->is_refused()};
 }
 
 Result<void> ZmqTransport::dial_guest(const std::string& address) {

@@ -76,6 +76,7 @@ class ZmqTransport {
   struct Ends {
     std::optional<std::string> dialled;  // the address at which a connection from here works
     std::string source;                  // the numeric host from which the member last connected; empty: it never has
+    bool is_refused = false;             // the member says that this host is shut out
   };
   Ends ends_of(NodeId member) const;
   /// Keeps dialling a guest that listens at this numeric address. Fails with kRefused if the address is invalid.
@@ -84,7 +85,8 @@ class ZmqTransport {
   /// Calls `changed` when a connection to a member begins or ends. It must not call the transport.
   void when_lines_change(std::function<void()> changed);
   /// Refuses the key of that host, and that of its clients, for as long as the transport lives. Closes the connection
-  /// to it at once, and each connection from it with the next message, which is dropped.
+  /// to it at once, and each connection from it with the next message, which is dropped. Its next
+  /// handshake tells the host why.
   void shut_out(NodeId host);
   /// Serves visitors of that kind from now on; they are ignored before. The arguments are those of UnixServer::open.
   void serve(Visitor visitor, UnixServer::OnRequest on_request, std::function<Hlc()> hlc, UnixServerLimits limits = {});

@@ -40,7 +40,8 @@ class ClientDecoder : public FieldDecoder {
       case wire::Request::kAdmin:
         return admin(*in.mutable_admin());
       case wire::Request::kAdmit:
-        return AdmitRequest{member(*in.mutable_admit()), in.admit().roams(), in.admit().only_asks()};
+        return AdmitRequest{member(*in.mutable_admit()), in.admit().roams(), in.admit().only_asks(),
+                            in.admit().has_floor_limit() ? std::optional(Hlc{in.admit().floor_limit()}) : std::nullopt};
       case wire::Request::kSyncBlocks:
         return SyncBlocksRequest{block_set(*in.mutable_sync_blocks())};
       case wire::Request::kChangeMember:
@@ -113,7 +114,7 @@ class ClientDecoder : public FieldDecoder {
  private:
   ChangeMemberRequest change_member(wire::ChangeMember& in) {
     const auto change = in.change();
-    require(change != 0 && change <= static_cast<std::uint32_t>(ChangeMemberRequest::Change::kBan),
+    require(change != 0 && change <= static_cast<std::uint32_t>(ChangeMemberRequest::Change::kRemove),
             "a change of a member of the kind {}", change);
     require(in.weight() <= kMaxWeight, "a member's weight of {}; at most {} is allowed", in.weight(), kMaxWeight);
     return {bounded(in.mutable_host(), kMaxNameBytes, "a host's name"), ChangeMemberRequest::Change(change), in.force(),

@@ -188,6 +188,7 @@ struct BodyWriter {
     put(out->mutable_admit(), in.member);
     out->mutable_admit()->set_roams(in.roams);
     out->mutable_admit()->set_only_asks(in.only_asks);
+    if (in.floor_limit) out->mutable_admit()->set_floor_limit(in.floor_limit->value);
   }
   void operator()(wire::Request* out, const SyncBlocksRequest& in) { put(out->mutable_sync_blocks(), in.blocks); }
   void operator()(wire::Request* out, const HoldTreesRequest& in) {

@@ -1,6 +1,7 @@
-// The call by which `kinfs join` on a member has its daemon meet the host that has printed the code (Node::meet).
+// The calls by which `kinfs join` on a member has its daemon meet the host that has printed the code (Node::meet).
 #pragma once
 
+#include <cstdint>
 #include <string>
 #include <tuple>
 #include <vector>
@@ -24,6 +25,16 @@ struct MeetResponse {
 /// Only for admins. Fails as Node::meet does, and with kInvalid for a bad name, address or key.
 struct MeetCall : PackedCall<MeetRequest, MeetResponse> {
   static constexpr const char* kName = "meet";
+};
+
+struct FloorLimit {
+  std::uint64_t clock = 0;
+  static auto fields(auto& v) { return std::tie(v.clock); }
+};
+
+/// Returns Node::floor_limit(). Ask before the meeting, which raises it.
+struct FloorLimitCall : PackedCall<FloorLimit, FloorLimit> {
+  static constexpr const char* kName = "floor-limit";
 };
 
 }  // namespace kinfs::daemon

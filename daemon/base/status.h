@@ -121,7 +121,7 @@ struct Status {
   struct Cluster {
     std::string id;
     bool by_invitation = true, knows_members = true, is_member = true, is_excused = false, has_all_names = true,
-         has_left = false;
+         has_left = false, is_shut_out = false;
   };
   struct Ring {
     struct Layout {
@@ -142,6 +142,7 @@ struct Status {
   struct Stolen {
     std::string name, id;
     Names not_heard, older_release, let_in;
+    bool is_theft = true, ends_tokens = true;
   };
   struct Quorum {
     std::uint32_t n = 0, r = 0, w = 0, wanted = 0;

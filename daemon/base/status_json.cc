@@ -226,6 +226,7 @@ void list_fields(JsonFields& f, Status::Cluster& v) {
   f("is_excused", v.is_excused);
   f("has_all_names", v.has_all_names);
   f("has_left", v.has_left);
+  f("is_shut_out", v.is_shut_out);
 }
 
 void list_fields(JsonFields& f, Status::Ring::Layout& v) {
@@ -255,6 +256,8 @@ void list_fields(JsonFields& f, Status::Stolen& v) {
   f("not_heard", v.not_heard);
   f("older_release", v.older_release);
   f("let_in", v.let_in);
+  f("is_theft", v.is_theft);
+  f("ends_tokens", v.ends_tokens);
 }
 
 void list_fields(JsonFields& f, Status::Quorum& v) {

@@ -29,7 +29,7 @@ target_sources(kinfs_cli PRIVATE setup/accept.cc setup/admission.cc setup/folder
                setup/host_checks.cc setup/host_config.cc setup/importing.cc setup/invitations.cc setup/last_copies.cc
                setup/launcher.cc setup/leave.cc setup/mount_end.cc setup/mounting.cc setup/new_host.cc setup/nodes.cc
                setup/old_disk.cc setup/pasted_code.cc setup/replace_disk.cc setup/reset.cc setup/setup.cc
-               setup/stolen.cc setup/umount.cc setup/unit_files.cc setup/upgrade.cc)
+               setup/remove_host.cc setup/umount.cc setup/unit_files.cc setup/upgrade.cc)
 target_sources(kinfs_cli PRIVATE state/copies.cc state/pattern_notices.cc state/scrub.cc state/status.cc
                state/status_text.cc state/status_watch.cc state/sync.cc state/traffic.cc)
 target_sources(kinfs_cli PRIVATE kv/keys.cc kv/kv.cc kv/tokens.cc kv/typed.cc kv/volumes.cc kv/writes.cc)

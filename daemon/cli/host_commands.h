@@ -157,24 +157,17 @@ inline void add_shares(CLI::App& app, Words& w, Run& run) {
 }
 
 inline void add_leaving(CLI::App& app, Words& w, Run& run) {
-  auto* l = app.add_subcommand("leave", "remove this host, or a lost or stolen one, from the cluster");
-  auto* lost =
-      l->add_option("--lost", w.leave.lost, "remove the host with this name or id for good; a laptop is shut out too");
-  l->add_flag("--force", w.leave.force, "even if the host answers, or if this host reaches half of the hosts or fewer");
-  // An empty name, as from an unset variable, must not make this host leave.
-  const auto is_name = [](const std::string& name) { return std::string(name.empty() ? "name a host" : ""); };
-  lost->check(is_name);
-  l->add_option("--stolen", w.leave.stolen,
-                "shut the host with this name or id out of all shares, at once and for good")
-      ->check(is_name)
-      ->excludes(lost);
-  l->add_flag("--drop-history", w.leave.drops_history, "even if no other host takes all of this host's history")
-      ->excludes("--lost", "--stolen");
+  auto* l = app.add_subcommand("leave", "hand this host's data over, and remove it; for another host, see remove-host");
+  l->add_flag("--drop-history", w.leave.drops_history, "even if no other host takes all of this host's history");
   l->callback([&] { run = [&] { return leave(w.leave); }; });
   auto* r =
-      app.add_subcommand("remove-host", "shut another host out for good, such as the laptop of a colleague who leaves");
+      app.add_subcommand("remove-host", "remove another host for good: a dead one, a stolen one, or a colleague's");
+  const auto is_name = [](const std::string& name) { return std::string(name.empty() ? "name a host" : ""); };
   r->add_option("HOST", w.shut_out.host, "its name or id")->required()->check(is_name);
-  r->add_flag("--force", w.shut_out.force, "even a near host, which may have the only copy of some files");
+  r->add_flag("--force", w.shut_out.force,
+              "even a near host that answers, or if this host reaches half of the hosts or fewer");
+  r->add_flag("--stolen", w.shut_out.is_theft,
+              "from all shares, with the hosts that it lets in and all open invitations");
   r->callback([&] { run = [&] { return shut_out(w.shut_out); }; });
 }
 

@@ -306,7 +306,7 @@ void add_pins(CLI::App& app, Words& w, Run& run) {
                                "end a pin or an eviction, so that the room decides again; exit 1 when there is none");
   u->add_option("PATH", w.pin.path, "as `kinfs pin --list` or `kinfs evict --list` prints it")->required();
   u->callback([&] { run = [&] { return unpin(w.pin); }; });
-  auto* a = app.add_subcommand("accept", "share changes of a removed or stolen host that stay on this one");
+  auto* a = app.add_subcommand("accept", "share changes of a stolen host that stay on this one");
   a->add_option("PATH", w.walk.path, "a file or folder in a mount")->check(is_word);
   a->add_flag("-r,--recursive", w.accept.recursive, "also all changes below a folder");
   a->add_flag("--all", w.accept.all, "all changes, also those without a path");
@@ -500,8 +500,8 @@ int use_instance(const CLI::App& command, Words& w) {
   };
   const bool makes_share = command.get_name() == "share" && command.got_subcommand("create");
   const bool changes_host =
-      is_among({"leave", "remove-host", "reset", "replace-disk", "new-key", "upgrade"}) && w.leave.stolen.empty();
-  w.covers_shares = w.status.covers_shares = w.web.covers_shares = w.leave.has_no_share =
+      is_among({"leave", "remove-host", "reset", "replace-disk", "new-key", "upgrade"}) && !w.shut_out.is_theft;
+  w.covers_shares = w.status.covers_shares = w.web.covers_shares = w.shut_out.has_no_share =
       means_all_instances(w.instance, w.socket) && !w.sync.path && !w.walk.path;
   auto how = changes_host ? InstanceBy::kKnownName : InstanceBy::kContext;
   if (is_among({"init", "join"}) || makes_share ||

@@ -4,6 +4,7 @@
 
 #include "cluster/net/names.h"
 #include "daemon/base/status.h"
+#include "daemon/host/status/attention.h"
 #include "fs/format/fields.h"
 #include "storage/base/whole_file.h"
 
@@ -69,7 +70,11 @@ std::vector<Command> PeerFinder::commands() {
       command_for<MeetCall>([this](const Call&, const auto& request, const auto& respond) { respond(meet(request)); },
                             Command::When::kAtOnce);
   meeting.access = Access::kAdmins;
-  return {command_for<AddressesCall>(std::bind_front(&PeerFinder::answer, this), Command::When::kAtOnce), meeting};
+  const auto limit = command_for<FloorLimitCall>(
+      [this](const Call&, const auto&, const auto& respond) { respond(FloorLimit{host_.node().floor_limit().value}); },
+      Command::When::kAtOnce);
+  return {command_for<AddressesCall>(std::bind_front(&PeerFinder::answer, this), Command::When::kAtOnce), meeting,
+          limit};
 }
 
 void PeerFinder::report(Status& status) const {
@@ -77,7 +82,9 @@ void PeerFinder::report(Status& status) const {
   for (const auto& peer : all) {
     const auto shown = std::ranges::find(status.hosts, to_hex(peer.member.public_key), &Status::Host::public_key);
     if (shown == status.hosts.end()) continue;
-    shown->reached_at = transport_.ends_of(peer.member.node).dialled;
+    const auto ends = transport_.ends_of(peer.member.node);
+    shown->reached_at = ends.dialled;
+    if (ends.is_refused && !status.cluster.is_shut_out) report_own_removal(peer.member.name, status);
     last_seen_.complete(peer.member.node, platform_.now(), *shown);
   }
   const auto answers = [](const Status::Host& other) { return !other.is_self && other.is_up(); };

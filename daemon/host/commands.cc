@@ -41,7 +41,7 @@ Rule rule_of(const cluster::Request& request, const Command* command) {
   if (std::holds_alternative<cluster::AdmitRequest>(request)) return {Access::kGuests};
   if (const auto* member = std::get_if<cluster::ChangeMemberRequest>(&request)) {
     using enum cluster::ChangeMemberRequest::Change;
-    const bool removes = member->change == kLeave || member->change == kExcuse || member->change == kBan;
+    const bool removes = member->change != kShare && member->change != kRoam && member->change != kStay;
     return {removes ? Access::kAdmins : Access::kUsers, "accepts changes of members", Command::When::kFreshPeers};
   }
   const auto* volumes = std::get_if<cluster::VolumesRequest>(&request);

@@ -142,7 +142,7 @@ std::optional<Error> Invitations::begin(NodeId guest, NodeId host, std::uint64_t
   if (e->is_withdrawn) return Error{Errc::kRefused, "this invitation was withdrawn; ask for another one"};
   if (e->bans < bans_) {
     return Error{Errc::kRefused,
-                 "this invitation was withdrawn, because a host was shut out since; ask for another one"};
+                 "this invitation was withdrawn, because a host was reported as stolen since; ask for another one"};
   }
   if (e->used_by != NodeId{} && e->used_by != host) {
     return Error{Errc::kRefused,

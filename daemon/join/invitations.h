@@ -7,7 +7,7 @@
 // refused.
 //
 // A code may lie on any host, in a mail or in the history of a shell. So an invitation holds only until this host hears
-// of the next theft. Each notes how many hosts were banned when it was issued: a ban thus withdraws it without a write
+// of the next theft. Each notes how many hosts were stolen when it was issued: a theft withdraws it without a write
 // that could fail.
 //
 // Threading: the loop's thread.
@@ -35,7 +35,7 @@ class Invitations {
   Result<cluster::KeyPair> issue(std::uint64_t now_s, std::uint64_t expires_s);
   /// The public keys of all invitations. The transport accepts connections made with them.
   std::set<Bytes> keys() const;
-  /// Sets the number of banned hosts, which withdraws the invitations that were issued while there were fewer.
+  /// Sets the number of stolen hosts, which withdraws the invitations that were issued while there were fewer.
   void set_bans(std::size_t count) { bans_ = count; }
   struct Open {
     std::string id;

@@ -413,7 +413,7 @@ void Daemon::Impl::make_host(cluster::NodeConfig core) {
 void Daemon::Impl::enforce_bans() {
   const auto bans = node->bans();
   for (const auto& ban : bans) transport->shut_out(ban.node);
-  if (reception) reception->set_bans(bans.size());
+  if (reception) reception->set_bans(std::ranges::count_if(bans, &cluster::BanView::is_theft));
 }
 
 /// Adds the services that need sockets or files of this daemon.

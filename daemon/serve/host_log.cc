@@ -67,8 +67,8 @@ void HostLog::heard(NodeId host, std::int64_t mono_ms) {
   const auto part = parts_.find(host);
   if (part == parts_.end() || part->second != Role::Part::kExcused || banned_.contains(host)) return;
   const auto words = fmt::format(
-      "{0} was removed as lost, and is back: it cannot read files, but its earlier changes are accepted. If it was "
-      "stolen, run: kinfs leave --stolen {0}",
+      "{0} was removed as lost, and is back: it cannot read files, but its earlier changes are accepted. To shut it "
+      "out, run: kinfs remove-host {0}",
       node_.name_of(host));
   if (const auto line = refusals_.refused(words, mono_ms)) write_(true, *line);
 }

@@ -18,6 +18,7 @@ LayoutId layout_id_of(std::uint64_t number, const LayoutRecord& record) {
   if (record.rule != PlacementRule::kRing) w.u64(static_cast<std::uint64_t>(record.rule));
   for (const auto& [node, role] : record.roles) {
     if (role.roams) w.bytes("roams").u64(static_cast<std::uint64_t>(node));
+    if (role.floor_limit) w.bytes("floor limit").u64(static_cast<std::uint64_t>(node)).u64(role.floor_limit->value);
   }
   return {number, read_be64(bytes_view(sha256(w.out())))};
 }

@@ -5,6 +5,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <map>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -41,6 +42,9 @@ struct Role {
   std::string zone;
   Said share_said;     // of the weight, the zone, and whether it roams
   bool roams = false;  // has a copy of everything, and no share (cluster/core/layout/layout.h)
+  /// Set if hosts have reaped rows without knowing this member. It may have the only copy of later versions, so each
+  /// host lowers its floors to this clock when it learns of it (cluster/core/upkeep/reaper.h).
+  std::optional<Hlc> floor_limit = {};
   bool operator==(const Role&) const = default;
 };
 using Roles = std::map<NodeId, Role>;

@@ -331,6 +331,7 @@ void to_proto(const LayoutRecord& record, record::LayoutRecord& out) {
     to.set_share_hlc(role.share_said.hlc.value);
     to.set_share_by(static_cast<std::uint64_t>(role.share_said.by));
     to.set_roams(role.roams);
+    if (role.floor_limit) to.set_floor_limit(role.floor_limit->value);
   }
   for (const auto& parent : record.parents) to_proto(parent, *out.add_parent());
 }
@@ -359,6 +360,7 @@ Result<LayoutRecord> from_proto(record::LayoutRecord& p) {
                                              std::move(*r.mutable_zone()),
                                              {Hlc{r.share_hlc()}, NodeId{r.share_by()}},
                                              r.roams()});
+    if (r.has_floor_limit()) out.roles.at(NodeId{r.node()}).floor_limit = Hlc{r.floor_limit()};
   }
   for (const auto& parent : p.parent()) out.parents.push_back(from_proto(parent));
   if (!std::is_sorted(out.parents.begin(), out.parents.end())) return corrupt("a layout's parents are out of order");

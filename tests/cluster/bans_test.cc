@@ -40,6 +40,29 @@ TEST_F(BansTest, BansMergeInAnyOrderAndOutliveTheirEncoding) {
   EXPECT_FALSE(decode_bans(encode_bans(b).substr(0, 5)));
 }
 
+TEST_F(BansTest, ATheftReplacesARemovalAndMustBeHeardAnew) {
+  const Bans removal{{kStolen, {{kSelf}, {kSelf, kHonest}, false}}}, theft{{kStolen, {{kSelf}, {kSelf}}}};
+  EXPECT_EQ(kinfs::merge(removal, theft), theft);
+  EXPECT_EQ(kinfs::merge(theft, removal), theft);
+  EXPECT_EQ(decode_bans(encode_bans(removal)).value(), removal);
+}
+
+TEST_F(BansTest, ANearHostThatAnswersIsRemovedOnlyByForce) {
+  start();
+  hear_peers();
+  for (const bool force : {false, true}) {
+    node->request(1, ChangeMemberRequest{"host3", ChangeMemberRequest::Change::kRemove, force, 1, ""}, 4000, now);
+    run();
+    EXPECT_EQ(node->is_banned(kStolen), force);
+  }
+  EXPECT_FALSE(node->is_stolen(kStolen));
+  EXPECT_FALSE(node->bans().at(0).ends_tokens);
+  EXPECT_EQ(part_of(kStolen), Role::Part::kExcused);
+  ban("host3");
+  EXPECT_TRUE(node->is_stolen(kStolen));
+  EXPECT_TRUE(node->bans().at(0).ends_tokens);
+}
+
 TEST_F(BansTest, AHostThatWasRemovedAsLostBansNobody) {
   start();
   node->request(1, ChangeMemberRequest{"host3", ChangeMemberRequest::Change::kExcuse, true, 1, ""}, 4000, now);

@@ -289,7 +289,7 @@ TEST_F(MembersTest, AHostThatReachesNobodyWhoStaysDoesNotLeave) {
   const auto refusal = leave("host1");  // nobody has answered yet
   ASSERT_EQ(code_of(refusal), Errc::kRefused);
   EXPECT_NE(std::get<Error>(refusal).text.find("THIS host, host1,"), std::string::npos);
-  EXPECT_NE(std::get<Error>(refusal).text.find("--lost NAME"), std::string::npos);
+  EXPECT_NE(std::get<Error>(refusal).text.find("remove-host NAME"), std::string::npos);
   receive(NodeId{3}, 0, Pong{});
   EXPECT_TRUE(std::holds_alternative<Admitted>(leave("host3")));
   receive(NodeId{3}, 0, Pong{});
@@ -320,7 +320,7 @@ TEST_F(MembersTest, AMachineSetUpAnewHasItsOldNameAndAddress) {
     anew.name = name;
     const auto refusal = ask(AdmitRequest{anew});
     ASSERT_EQ(code_of(refusal), Errc::kExists);
-    EXPECT_NE(std::get<Error>(refusal).text.find("kinfs leave --lost host3"), std::string::npos);
+    EXPECT_NE(std::get<Error>(refusal).text.find("kinfs remove-host host3"), std::string::npos);
   }
   using Change = ChangeMemberRequest::Change;
   EXPECT_TRUE(std::holds_alternative<Admitted>(ask(ChangeMemberRequest{"host3", Change::kExcuse, true, 0, ""})));

@@ -21,7 +21,7 @@ TABS = {
     "restore --at '2 hours ago' my\\ n": "restore,--at,2 hours ago,my notes.txt",
     "restore x --to=my": "restore,x,--to=my notes.txt",
     "mount home m": "mount,home,mnt",
-    "leave --lost h": "leave,--lost,h1",
+    "remove-host h": "remove-host,h1",
     "get my": "get,my",
 }
 

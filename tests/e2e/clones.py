@@ -42,7 +42,7 @@ class Clones(joining.Joining):
 
         for code, options, words in ((self.invite(copy), [], "from this machine"),
                                      (self.invite(server), ["--name", "host1"], "its own --name")):
-            self.assertNotIn("--lost", self.says(copy.run("kinfs", "new-key", code, *options), REFUSED, words))
+            self.assertNotIn("remove-host", self.says(copy.run("kinfs", "new-key", code, *options), REFUSED, words))
         self.assertEqual(read(copy.path("/etc/kinfs/node.key")), read(laptop.path("/etc/kinfs/node.key")))
         self.assertFalse(os.path.exists(copy.path("/etc/kinfs/node.key.new-key")))
 

@@ -139,7 +139,7 @@ class Howto(Reader):
     def a_laptop_is_stolen(self):
         old = self.laptop.status()["node"]["id"]
         self.follow("A STOLEN LAPTOP")
-        self.assertEqual([host["id"] for host in self.desktop.status()["stolen"]], [old])
+        self.assertEqual([host["id"] for host in self.desktop.status()["stolen"] if host["is_theft"]], [old])
         self.laptop.run("kinfs", "export", "/var/lib/kinfs/lost+found/kinfs.old-1", "/srv/old")
         self.assertEqual(described(self.laptop.path("/srv/old"), False), self.files)
 
@@ -152,7 +152,7 @@ class Howto(Reader):
         self.hosts.heal(self.laptop)
         self.assertNotEqual(self.laptop.run("kinfs", "sync").returncode, DONE)
         self.assertFalse(os.path.exists(self.on(self.server, "unsent")))
-        self.follow("A laptop that was only mislaid", lambda line: line.replace("eject", "eject --suid"))
+        self.follow("A host that was removed", lambda line: line.replace("eject", "eject --suid"))
         self.laptop.must("kinfs", "sync")
         self.assertEqual(read(self.on(self.server, "unsent")), b"work")
         os.remove(self.on(self.server, "unsent"))
@@ -240,6 +240,7 @@ class Howto(Reader):
         self.says(host.run(*command), ATTENTION, "large differs", "link in its owner", "holes in its time",
                   "in its mode", "fifo in its ACL or extended attributes", "program is a separate copy")
         self.assertEqual(described(aside), files)
+        host.must("sh", "-ec", f"mkdir {SHARED}; kinfs mount --keep home {SHARED}")
         host.must("sh", "-ec", f"cd {SHARED}; rm -r photos/large link holes thesis fifo program ../*.log")
         self.says(host.run(*command), DONE, "imported and verified")
         self.assertEqual(described(host.path(SHARED)), files)

@@ -129,7 +129,7 @@ class NineHosts(ClientTest):
         token = http_lab.new_token(self.lab, "exposed", "--volume", "kv", host=9)
         self.lab.kinfs(9, "sync")
         self.ask(2, "GET", "kv/none", status=404, token=token)
-        self.lab.kinfs(1, "leave", "--stolen", "host9")
+        self.lab.kinfs(1, "remove-host", "--stolen", "host9")
         wait_until(lambda: call(2, "GET", "/v1/kv/none", token=token).status == 401, 5, "the token is refused")
         self.assertNotIn(b"exposed", self.lab.kinfs(1, "token", "list").stdout)
 

@@ -24,7 +24,11 @@ class Joining(unittest.TestCase):
         return text
 
     def init(self, host, *options):
-        return self.says(host.run("kinfs", "init", *options), DONE, "first host of cluster")
+        """Also lets all accounts enter the new folder."""
+        said = self.says(host.run("kinfs", "init", *options), DONE, "first host of cluster")
+        if "--mount" in options and "--import" not in options:
+            host.must("chmod", "755", options[options.index("--mount") + 1])
+        return said
 
     def invite(self, host, *options):
         return host.must("kinfs", "invite", *options).strip()
@@ -321,10 +325,10 @@ class Trouble(Joining):
         three.kill("kinfsd")
         three.must("sh", "-c", "rm -rf /etc/kinfs/* /var/lib/kinfs/*")
         word = self.invite(one)
-        self.says(three.run("kinfs", "join", word), REFUSED, "choose another name", "kinfs leave --lost host3")
+        self.says(three.run("kinfs", "join", word), REFUSED, "choose another name", "kinfs remove-host host3")
         self.hosts.cut(two)
         wait_until(lambda: [h["state"] for h in one.status()["hosts"]] == ["up", "down", "down"], 10, one.log)
-        self.says(one.run("timeout", "3", "kinfs", "leave", "--lost", "host3", "--force"), None, "waits for host2")
+        self.says(one.run("timeout", "3", "kinfs", "remove-host", "host3", "--force"), None, "waits for host2")
         self.says(three.run("kinfs", "join", word, "--mount", SHARED), ATTENTION, "has joined")
         self.assertEqual(read(self.on(three, "before")), b"and after\n")
         self.hosts.heal(two)

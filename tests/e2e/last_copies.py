@@ -19,7 +19,7 @@ LETTERS = {"short.odt": b"a letter", "long.odt": random.Random(9).randbytes(100_
 def typed_with(options):
     """Adds options to the command that gives up the disk. The test checks the outcome of sync itself."""
     def adapt(line):
-        gives_up = "replace-disk" in line or "--lost" in line
+        gives_up = "replace-disk" in line or "remove-host" in line
         return f"{line} {options}" if gives_up else line.replace("sync", "sync || true")
     return adapt
 
@@ -190,7 +190,7 @@ class OneServer(howto.Reader):
         self.settle(self.laptop)
         self.assertEqual(self.unreadable(self.laptop), set())
         wait_until(lambda: self.laptop.status()["disk"]["block_bytes"] <= 2 << 20, 30, self.laptop.status)
-        said = self.says(self.laptop.run("kinfs", "leave", "--stolen", "server"), DONE)
+        said = self.says(self.laptop.run("kinfs", "remove-host", "--stolen", "server"), DONE)
         self.has_all_but_the_named(self.laptop, said)
 
     def test_the_laptop_becomes_the_server(self):

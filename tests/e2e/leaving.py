@@ -77,7 +77,7 @@ class Leaving(Joining):
         rest = [h.name for h in self.hosts.all if h not in (host, other)]
         wait_until(lambda: reached_by() == rest, 20, lambda: host.run("kinfs", "status").stdout.decode())
         self.says(host.run("kinfs", "status"), ATTENTION, f"{other.name} does not answer {host.name}, but it answers")
-        self.says(host.run("kinfs", "leave", "--lost", other.name), REFUSED, "it is not lost")
+        self.says(host.run("kinfs", "remove-host", other.name), REFUSED, "it is not lost")
         for one in (host, other):
             self.read_files(one, "first")
         self.hosts.heal(host)
@@ -117,11 +117,11 @@ class Leaving(Joining):
             self.read_files(host, "second")
 
         # One host is lost, and removed from the cluster.
-        self.says(two.run("kinfs", "leave", "--lost", "host5"), REFUSED, "host5 answers")
+        self.says(two.run("kinfs", "remove-host", "host5"), REFUSED, "host5 answers")
         five.kill("kinfsd", "mount.kinfs")
         wait_until(lambda: two.run("kinfs", "status").returncode == ATTENTION, 10, "host5 is missed")
-        self.says(two.run("kinfs", "leave", "--lost", "host6"), ATTENTION, "no host of this cluster is called host6")
-        self.says(two.run("kinfs", "leave", "--lost", "host5"), DONE, "host5 is no longer a member")
+        self.says(two.run("kinfs", "remove-host", "host6"), ATTENTION, "no host of this cluster is or was called host6")
+        self.says(two.run("kinfs", "remove-host", "host5"), DONE, "host5 is no longer a member")
         self.settled(two, three, four)
         self.read_files(four, "first")
 
@@ -131,20 +131,21 @@ class Leaving(Joining):
         wait_until(lambda: four.status()["under_replicated"] > 0, 10, "host4 keeps it for host3")
         four.kill("kinfsd", "mount.kinfs")
         wait_until(lambda: [h["state"] for h in two.status()["hosts"]] == ["up", "down", "down"], 10, two.log)
-        self.says(two.run("kinfs", "leave", "--lost", "host4"), REFUSED, "1 of 3 hosts", "--force")
-        four_gone = ("kinfs", "leave", "--lost", "host4", "--force")
+        self.says(two.run("kinfs", "remove-host", "host4"), REFUSED, "1 of 3 hosts", "--force")
+        four_gone = ("kinfs", "remove-host", "host4", "--force")
         self.says(two.run("timeout", "3", *four_gone), None, "waits for host3")
         three.start()
         self.says(two.run(*four_gone), None, "host4")  # the change continued, and may be complete by now
         self.settled(two, three)
         self.assertEqual([h["name"] for h in two.status()["hosts"]], [two.name, three.name])
-        # When the removed host comes back, it learns of its removal and serves no requests.
+        # When the removed host comes back, it learns of its removal, and its files can be got out.
         four.must("sh", "-c", "kinfsd >>/var/log/kinfsd.log 2>&1 </dev/null & exit 0")
-        wait_until(lambda: b"no longer a member" in four.run("kinfs", "status").stdout, 20, four.log)
-        self.says(four.run("kinfs", "get", "late"), REFUSED, "taken for lost", "do not delete it")
+        wait_until(lambda: b"was removed from the share" in four.run("kinfs", "status").stdout, 20, four.log)
         four.must("umount", SHARED)
-        self.says(four.run("kinfs", "leave"), REFUSED, "taken for lost", "do not delete")
-        wait_until(lambda: four.status()["under_replicated"] == 0, 20, "it hands over what it kept for others")
+        self.says(four.run("kinfs", "leave"), REFUSED, "was removed", "do not delete")
+        four.kill("kinfsd")
+        four.run("kinfs", "export", "/var/lib/kinfs", "/srv/rescued")
+        self.assertIn("first", os.listdir(four.path("/srv/rescued")))
         self.read_files(two, "first")
         self.read_files(two, "second")
 

@@ -55,7 +55,7 @@ class LocalStore(room.Shortly):
         self.two.must("kinfs", "umount", SHARED)
         self.says(self.two.run("kinfs", "leave"), REFUSED, "files in local folders")
         self.two.kill("kinfsd")
-        self.one.must("kinfs", "leave", "--lost", "host2", "--force")
+        self.one.must("kinfs", "remove-host", "host2", "--force")
         os.rmdir(self.on(self.one, "d"))
         os.makedirs(self.on(self.one, "d"), exist_ok=True)
         wait_until(lambda: "d (empty)" in self.listed(), 10, "host2 is no holder")
@@ -69,7 +69,7 @@ class LocalStore(room.Shortly):
         os.rmdir(self.on(self.one, "d"))
         wait_until(lambda: holders() == ["host2"], 10, holders)
         self.two.kill("kinfsd")
-        self.one.must("kinfs", "leave", "--lost", "host2", "--force")
+        self.one.must("kinfs", "remove-host", "host2", "--force")
         wait_until(lambda: not holders(), 20, holders)
 
 

@@ -78,13 +78,16 @@ class Members(People):
         self.assertEqual(len(os.listdir(self.on(self.laptop, "photos"))), 120)
         self.assertEqual(self.does(self.laptop, "editor", "cat kept; ls"), "new\nbuild\nclosed\ncode\nkept\nphotos\n")
 
-    def test_a_laptop_that_was_taken_for_lost_removes_nothing(self):
+    def test_a_removed_laptop_is_told_so_and_removes_nothing(self):
         self.does(self.server, "editor", "echo dear > letter")
         self.does(self.laptop, "editor", "kinfs sync; kinfs pause; rm letter")
-        self.says(self.server.run("kinfs", "leave", "--lost", "laptop", "--force"), DONE, "is shut out")
+        self.says(self.server.run("kinfs", "remove-host", "laptop"), DONE, "is shut out")
         self.assertNotIn("laptop", self.server.must("kinfs", "nodes"))
         self.laptop.must("kinfs", "resume")
-        self.assertNotEqual(self.laptop.run("kinfs", "sync").returncode, DONE)
+        wait_until(lambda: self.laptop.status()["cluster"]["is_shut_out"], 30, self.laptop.log)
+        for command in ("status", "sync"):
+            said = self.says(self.laptop.run("kinfs", command), ATTENTION, "was removed from the share", "kinfs eject")
+            self.assertNotIn("by themselves", said)
         self.assertEqual(read(self.on(self.server, "letter")), b"dear\n")
 
 

@@ -79,7 +79,7 @@ class Replacing(OneServer):
         self.lose_the_server()
         said = self.replace_the_dead_server(office)
         self.assertIn("invite --dial", said)
-        self.assertNotIn(f"--lost {remote.name}", said)
+        self.assertNotIn(f"remove-host {remote.name}", said)
         self.assertEqual(os.listdir(self.server.path(SHARED)), ["plan"])
         command = ("kinfs", "join", self.invite(self.server))
         self.says(remote.run(*command), UNREACHABLE, "kinfs resume")
@@ -92,6 +92,22 @@ class Replacing(OneServer):
         self.has_the_files(self.server)
         self.is_well(self.server, office, remote)
 
+    def test_a_code_admits_a_laptop_that_the_new_server_has_never_heard_of(self):
+        _, office, remote = self.hosts.all
+        self.begin(office)
+        office.must("kinfs", "pause")
+        self.join(remote, self.invite(self.server), "--mount", SHARED, "--roaming")
+        self.save(remote, "report", LARGE[::-1])
+        remote.must("sh", "-ec", "kinfs sync; kinfs pause")
+        self.save(remote, "unsent", b"text")
+        self.lose_the_server()
+        office.must("kinfs", "resume")
+        self.replace_the_dead_server(office)
+        remote.must("kinfs", "resume")
+        self.says(remote.run("kinfs", "join", self.invite(self.server)), DONE, "keeps its files")
+        for host in (self.server, office):
+            self.has_the_files(host)
+
     def test_a_laptop_that_was_lost_with_the_server_is_not_called_a_server(self):
         server, office, remote = self.hosts.all
         self.begin(office, remote)
@@ -102,7 +118,7 @@ class Replacing(OneServer):
                    office.status)
         self.save(office, "report", b"unsent")
         for name in ("server", "server", remote.name):
-            office.must("kinfs", "leave", "--lost", name, "--force")
+            office.must("kinfs", "remove-host", name, "--force")
         self.assertEqual([host["name"] for host in office.status()["hosts"]], [office.name, "server"])
         wait_until(lambda: b"has not reached server." in office.run("kinfs", "status").stdout, 30, office.status)
         self.says(office.run("kinfs", "status"), ATTENTION, "has no server any more")

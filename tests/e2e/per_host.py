@@ -207,7 +207,7 @@ class Imported(Moving):
         self.assertEqual([self.versions(host, ".env") for host in (server, laptop)], [[b"production"], [b"test"]])
         self.assertFalse(os.path.exists(self.on(desktop, ".env")))
         self.says(desktop.run("kinfs", "eject", SHARED), DONE, ".env (the own file of laptop)")
-        server.must("kinfs", "leave", "--lost", "laptop", "--force")
+        server.must("kinfs", "remove-host", "laptop", "--force")
         laptop.must("kinfs", "umount", SHARED)
         laptop.must("kinfs", "reset", "--yes", "--force")
         self.join(laptop, self.invite(server), "--mount", SHARED)

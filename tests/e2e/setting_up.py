@@ -47,7 +47,8 @@ class SettingUp(joining.Joining):
         self.two.must("kinfs", "join", self.code)
         self.one.must("kinfs", "umount", SHARED)
         wait_until(self.one.is_whole, 30, "host2 has joined")
-        for line in ("invite", "invite --withdraw all", "leave", "leave --lost host2 --force", "leave --stolen host2"):
+        for line in ("invite", "invite --withdraw all", "leave", "remove-host host2 --force",
+                     "remove-host --stolen host2"):
             self.says(with_the_socket(*line.split()), REFUSED, "sudo", "cluster.admins")
         self.says(with_the_socket("nodes"), DONE, "host1", "host2")
         config = self.one.path("/etc/kinfs/kinfs.toml")
@@ -123,7 +124,7 @@ class SettingUp(joining.Joining):
     def test_a_repeat_on_a_host_that_was_shut_out_is_refused(self):
         self.join(self.two, self.code)
         self.two.kill("kinfsd")
-        self.one.must("kinfs", "leave", "--stolen", self.two.name)
+        self.one.must("kinfs", "remove-host", "--stolen", self.two.name)
         self.says(self.two.run("kinfs", "join", self.invite(self.one), "--mount", SHARED), REFUSED, "shut out")
 
     def test_a_member_takes_no_code_of_another_cluster(self):

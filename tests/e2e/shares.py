@@ -77,7 +77,7 @@ class Shares(backup.Backups):
         user("kinfs mount home own; kinfs mount --instance work home work")  # as in released units
         self.assertIn("work (shown here): safe", user("cd work; kinfs status"))
         self.assertEqual(user("cat own/f work/f"), "1\n2\n")
-        self.desktop.must("kinfs", "share", "create", "club", "/srv/club")
+        self.desktop.must("kinfs", "share", "create", "club", "/srv/club", "--owner", "user")
         self.desktop.must("chown", "user", "/mnt")
         self.assertIn("left to the backup of its administrator", user("kinfs backup /mnt/backup"))
         self.desktop.must("kinfs", "share", "remove", "club", "--yes")
@@ -120,7 +120,7 @@ class Shares(backup.Backups):
         self.assertEqual([len(os.listdir(self.desktop.path(f"/srv/{name}"))) for name in ("home", "work")], [2, 2])
         self.says(self.laptop.run("kinfs", "status"), None, "home: 1 conflict", "work: 1 conflict")
         self.says(self.laptop.run("kinfs", "conflicts"), ATTENTION, "/srv/home/plan", "/srv/work/plan")
-        self.says(self.laptop.run("kinfs", "leave", "--help"), DONE, "--stolen")
+        self.says(self.laptop.run("kinfs", "remove-host", "--help"), DONE, "--stolen")
         self.assertEqual([(one["name"], one["conflicts"]) for one in self.overview(self.laptop)["volumes"]],
                          [("home", 1), ("work", 1)])
 
@@ -160,7 +160,7 @@ class Shares(backup.Backups):
         self.says(self.shell("cd /srv/work; kinfs remove-host host2"), USAGE, "--share work")
         self.says(self.shell("kinfs remove-host host2 --share work"), DONE, "is still in the share club")
         self.assertEqual(shut_out(), ["work"])
-        self.says(self.shell("kinfs leave --stolen host2"), DONE)
+        self.says(self.shell("kinfs remove-host --stolen host2"), DONE)
         self.assertEqual(shut_out(), ["club", "home", "work"])
 
     def test_the_key_of_one_share_opens_no_other(self):

@@ -49,11 +49,11 @@ class Theft(Joining):
         self.found(server, away, laptop, roaming=[laptop])
         codes = [self.invite(server), self.invite(away)]
         away.kill("kinfsd", "mount.kinfs")
-        self.says(server.run("kinfs", "leave", "--stolen", "host1"), REFUSED, "is this host")
-        self.says(server.run("kinfs", "leave", "--stolen", "host9"), ATTENTION, "is or was called host9")
-        for words in (["--stolen", ""], ["--lost", ""], ["--force"], ["--lost", "host2", "--stolen", "host3"]):
-            self.says(server.run("kinfs", "leave", *words), USAGE)
-        self.says(server.run("kinfs", "leave", "--stolen", "host3"), ATTENTION, "host3 is shut out",
+        self.says(server.run("kinfs", "remove-host", "--stolen", "host1"), REFUSED, "is this host")
+        self.says(server.run("kinfs", "remove-host", "--stolen", "host9"), ATTENTION, "is or was called host9")
+        for words in (["remove-host", "--stolen", ""], ["leave", "--force"], ["leave", "--lost", "host2"]):
+            self.says(server.run("kinfs", *words), USAGE)
+        self.says(server.run("kinfs", "remove-host", "--stolen", "host3"), ATTENTION, "host3 is shut out",
                   "host2 has not heard of that yet")
         self.says(server.run("kinfs", "status"), ATTENTION, "- host2 has not heard that host3 is shut out")
         laptop.must("rm", "-rf", f"{SHARED}/work")
@@ -78,20 +78,20 @@ class Theft(Joining):
         self.has_files(server, away)
         self.assertEqual(os.listdir(self.on(laptop, "")), [])
         self.assertGreater(laptop.status()["only_here"], 0)
-        self.says(away.run("kinfs", "leave", "--stolen", "host3"), DONE, "host3 is shut out on all hosts")
+        self.says(away.run("kinfs", "remove-host", "--stolen", "host3"), DONE, "host3 is shut out on all hosts")
         self.assertEqual([h["name"] for h in away.status()["hosts"]], ["host1", "host2"])
 
         for code in codes:
-            self.says(thief.run("kinfs", "join", code), REFUSED, "withdrawn, because a host was shut out")
+            self.says(thief.run("kinfs", "join", code), REFUSED, "withdrawn, because a host was reported as stolen")
         self.join(thief, self.invite(server), "--name", "host3")  # the laptop that replaces it
         self.settled(server, away, thief)
-        self.says(thief.run("kinfs", "leave", "--stolen", "host3"), REFUSED, "is shut out already", "is a member")
+        self.says(thief.run("kinfs", "remove-host", "--stolen", "host3"), REFUSED, "is shut out already", "is a member")
 
     def test_a_host_that_the_thief_lets_in_is_out_too(self):
         server, away, laptop, thief = self.hosts.all
         self.found(server, away, laptop)
         self.hosts.cut(server)
-        self.says(server.run("kinfs", "leave", "--stolen", "host3"), ATTENTION, "host2 has not heard")
+        self.says(server.run("kinfs", "remove-host", "--stolen", "host3"), ATTENTION, "host2 has not heard")
         self.says(thief.run("kinfs", "join", self.invite(laptop)), None, "has joined")
         wait_until(lambda: "host4 is a member now; host3 let it in" in away.log(), 20, away.log)
         self.hosts.heal(server)
@@ -106,14 +106,14 @@ class Theft(Joining):
         self.found(server, laptop, stolen, roaming=[laptop, stolen])
         for host in (server, stolen):
             self.hosts.cut(host)
-        self.says(server.run("kinfs", "leave", "--stolen", "host3"), ATTENTION, "host2 has not heard")
+        self.says(server.run("kinfs", "remove-host", "--stolen", "host3"), ATTENTION, "host2 has not heard")
         write(self.on(stolen, "work/small"), "forged")
         write(self.on(laptop, "work/small"), "mine")
         self.hosts.heal(stolen)
         (sibling,) = wait_until(lambda: set(os.listdir(self.on(laptop, "work"))) - set(FILES), 30, laptop.log)
         self.hosts.heal(server)
         wait_until(lambda: laptop.status()["withheld"] == 1, 30, laptop.log)
-        self.says(laptop.run("kinfs", "status"), ATTENTION, "or stolen host stay on this host alone")
+        self.says(laptop.run("kinfs", "status"), ATTENTION, "a stolen host stay on this host alone")
         self.says(laptop.run("kinfs", "accept", "--all"), ATTENTION, "work/small is not accepted", "kinfs resolve")
         self.says(laptop.run("kinfs", "nodes", "host2", "--roaming", "no"), REFUSED, "on this host alone")
         laptop.must("kinfs", "umount", SHARED)
@@ -140,7 +140,7 @@ class Theft(Joining):
         wait_until(lambda: read(self.on(laptop, "tripwire")), 30, laptop.log)
         write(self.on(laptop, "trip/mine"), "notes")
         stolen.kill("kinfsd", "mount.kinfs")
-        self.says(server.run("kinfs", "leave", "--stolen", "host3"), ATTENTION, "host2 has not heard")
+        self.says(server.run("kinfs", "remove-host", "--stolen", "host3"), ATTENTION, "host2 has not heard")
         self.hosts.heal(server)
         wait_until(lambda: (status := laptop.status())["withheld"] and not status["only_here"], 30, laptop.log)
         for command in (["status"], ["sync", SHARED]):
@@ -170,7 +170,7 @@ class Theft(Joining):
         wait_until(lambda: os.path.isdir(self.on(laptop, "trip")), 30, laptop.log)
         laptop.must("sh", "-ec", f"cd {SHARED}; seq 99999 | tee work/secret >trip/secret; mv trip tour")
         stolen.kill("kinfsd", "mount.kinfs")
-        self.says(server.run("kinfs", "leave", "--stolen", "host3"), ATTENTION, "host2 has not heard")
+        self.says(server.run("kinfs", "remove-host", "--stolen", "host3"), ATTENTION, "host2 has not heard")
         self.hosts.heal(server)
         wait_until(lambda: (status := laptop.status())["withheld"] and not status["only_here"], 30, laptop.log)
         self.assertEqual(server.must("find", SHARED, "-name", "secret", "-o", "-name", "tour"), "")
@@ -214,20 +214,22 @@ class Theft(Joining):
 
     def test_a_lost_host_is_reported_as_stolen_later(self):
         server, desktop, laptop, _ = self.hosts.all
-        self.found(server, desktop, laptop)  # a lost host that roams is shut out at once
+        self.found(server, desktop, laptop)
         self.hosts.cut(laptop)
         desktop.kill("kinfsd", "mount.kinfs")
         wait_until(lambda: [h["state"] for h in server.status()["hosts"]] == ["up", "down", "down"], 20, server.log)
-        self.says(server.run("timeout", str(e2e.SLACK + 1), "kinfs", "leave", "--lost", "host3", "--force"), None,
-                  "key stays valid", "kinfs remove-host host3", "run: kinfs leave --lost host2 --force")
-        self.says(server.run("kinfs", "status"), ATTENTION, "run: kinfs leave --lost host2 --force")
+        self.says(server.run("timeout", str(e2e.SLACK + 1), "kinfs", "remove-host", "host3", "--force"), None,
+                  "host3 is shut out", "run: kinfs remove-host host2 --force")
+        self.says(server.run("kinfs", "status"), ATTENTION, "run: kinfs remove-host host2 --force")
         desktop.start()
         self.settled(server, desktop)
+        self.assertEqual([one["is_theft"] for one in desktop.status()["stolen"]], [False])
         laptop.must("rm", "-rf", f"{SHARED}/work")
-        self.says(desktop.run("kinfs", "leave", "--stolen", "host3", "--force"), DONE, "shut out on all hosts")
+        self.says(desktop.run("kinfs", "remove-host", "--stolen", "host3", "--force"), DONE, "shut out on all hosts")
         self.hosts.heal(laptop)
         for host in (server, desktop):
             self.is_refused_anew(laptop, host)
+            self.assertEqual([one["is_theft"] for one in host.status()["stolen"]], [True])
         self.has_files(server, desktop)
 
     def test_invitations_are_listed_and_withdrawn(self):
@@ -257,7 +259,7 @@ class Theft(Joining):
         self.found(server, old, laptop, roaming=[laptop])
         upgrade(server)
         upgrade(laptop)
-        self.says(server.run("kinfs", "leave", "--stolen", "host3"), ATTENTION, "host2 runs another release")
+        self.says(server.run("kinfs", "remove-host", "--stolen", "host3"), ATTENTION, "host2 runs another release")
         self.assertEqual([one["older_release"] for one in server.status()["stolen"]], [["host2"]])
         upgrade(old)
         self.settled(server, old)
@@ -271,7 +273,7 @@ class ListedHosts(unittest.TestCase):
         with Lab() as lab:
             write(lab.at(1, "kept"), "kept\n")
             lab.hold({"kept": "kept\n"})
-            done = lab.kinfs(1, "leave", "--stolen", "host3")
+            done = lab.kinfs(1, "remove-host", "--stolen", "host3")
             self.assertEqual(done.returncode, DONE, done.stderr)
             write(lab.at(2, "secret"), "new\n")
             (daemon,) = (pid for pid, arguments in e2e.processes_of(lab.root)

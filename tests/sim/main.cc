@@ -129,6 +129,8 @@ const std::map<std::string, PlantedBug> kBugs{
     {"gossip-bans", PlantedBug::kGossipBans},
     {"forget-bans", PlantedBug::kForgetBans},
     {"trust-accomplices", PlantedBug::kTrustAccomplices},
+    {"keep-floors", PlantedBug::kKeepFloors},
+    {"distrust-removed", PlantedBug::kDistrustRemoved},
     {"ignore-inviter", PlantedBug::kIgnoreInviter},
     {"flood-thin-line", PlantedBug::kFloodThinLine},
     {"remember-rows-alone", PlantedBug::kRememberRowsAlone},

@@ -86,7 +86,7 @@ class Scenario {
   Result<void> reaped(const RowKey& key);
   Result<void> kept(const RowKey& key);
   Result<void> change(const std::string& what, std::size_t host, std::size_t by);
-  Result<void> ban(std::size_t host, std::size_t by);
+  Result<void> ban(std::size_t host, std::size_t by, bool is_theft);
   Result<void> banned(const Words& w);
   Result<void> volume(const Words& w, std::size_t by);
   Result<void> volumes(const Words& w);
@@ -164,7 +164,8 @@ Result<void> Scenario::line(const Words& w) {
     return with_host(w[1], [&](std::size_t host) { return keeps(host, w[2]) ? bad("it is there") : Result<void>(); });
   }
   if (is("references", 6)) return with_host(w[2], [&](std::size_t host) { return references(host, w[5]); });
-  if (is("ban", 4)) return with_hosts(w[1], w[3], [&](std::size_t host, std::size_t by) { return ban(host, by); });
+  if (is("ban", 4) || is("remove-host", 4))
+    return with_hosts(w[1], w[3], [&](std::size_t host, std::size_t by) { return ban(host, by, w[0] == "ban"); });
   if (w[0] == "banned") return banned(w);
   if (is("hints", 7)) return hints(w);
   if (is("rests", 2)) return check_rest(*world_, std::stol(w[1]));
@@ -422,11 +423,12 @@ Result<void> Scenario::change(const std::string& what, std::size_t host, std::si
   return bad("the change does not come to its end");
 }
 
-Result<void> Scenario::ban(std::size_t host, std::size_t by) {
+Result<void> Scenario::ban(std::size_t host, std::size_t by, bool is_theft) {
+  using enum cluster::ChangeMemberRequest::Change;
   world_->give_up(host);
   world_->thefts.stolen.insert(world_->id_of(host));
-  const auto change = cluster::ChangeMemberRequest::Change::kBan;
-  const auto answer = ask(by, cluster::ChangeMemberRequest{world_->member(host).name, change, false, 1, ""});
+  const auto answer =
+      ask(by, cluster::ChangeMemberRequest{world_->member(host).name, is_theft ? kBan : kRemove, true, 1, ""});
   if (!answer || !std::holds_alternative<cluster::Admitted>(*answer)) return bad("it was not done");
   world_->thefts.reported(world_->id_of(host), world_->id_of(by));
   return {};

@@ -56,6 +56,8 @@
 //   join-roaming HOST via HOST | roam HOST via HOST | stay HOST via HOST    with roaming hosts
 //   admit-roaming HOST via HOST         as join-roaming, and the first copy may still be under way
 //   meet HOST via HOST                  a member takes a new code; see scenario_meeting.h
+//   vouch-for HOST via HOST             comes before that if the inviting host has never heard of the laptop
+//   remove-host HOST via HOST           as ban, but it is no theft
 //   ban HOST via HOST                   reports it as stolen; it goes on running until `recover`
 //   banned HOST ...                     within a minute each other host that runs has banned and excused just these
 //   create|set|drop NAME TYPE via HOST  a volume; a dropped one has the type "removed" below

@@ -18,7 +18,20 @@ Result<void> meet(World& world, std::size_t host, std::size_t inviter) {
   return fail(Errc::kTimeout, "the two hosts have not met");
 }
 
+/// As `kinfs join` does before the meeting, if the inviter has never heard of that laptop.
+static Result<void> admit_stranger(World& world, std::size_t laptop, std::size_t inviter) {
+  const auto answer = std::make_shared<std::optional<cluster::Answer>>();
+  const cluster::AdmitRequest request{world.member(laptop), /*roams=*/true, /*only_asks=*/true,
+                                      world.node(laptop).floor_limit()};
+  world.request(inviter, request, 8000, [answer](std::optional<cluster::Answer> got) { *answer = std::move(got); });
+  if (!world.run_until([&answer] { return answer->has_value(); }, 10'000'000)) return fail(Errc::kTimeout, "no answer");
+  if (const auto* error = std::get_if<Error>(&answer->value())) return tl::unexpected(*error);
+  return {};
+}
+
 std::optional<Result<void>> step_of_meeting(World& world, const std::vector<std::string>& words) {
+  if (words[0] == "vouch-for" && words.size() == 4)
+    return admit_stranger(world, std::stoul(words[1]) - 1, std::stoul(words[3]) - 1);
   if (words[0] != "meet" || (words.size() != 4 && words.size() != 8)) return std::nullopt;
   const auto met = meet(world, std::stoul(words[1]) - 1, std::stoul(words[3]) - 1);
   if (words.size() == 4) return met;

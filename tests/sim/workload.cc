@@ -475,7 +475,8 @@ class Joiners {
     gave_up_ = true;
     world_.give_up(host);
     world_.thefts.stolen.insert(world_.id_of(host));
-    ask_for({world_.member(host).name, cluster::ChangeMemberRequest::Change::kBan, false, 1, ""});
+    using enum cluster::ChangeMemberRequest::Change;
+    ask_for({world_.member(host).name, host % 2 == 0 ? kBan : kRemove, true, 1, ""});
     return true;
   }
   /// Until it is done: what is lost must be excused, by whoever can.
@@ -497,7 +498,8 @@ class Joiners {
       }
       const bool done = answer && std::holds_alternative<cluster::Admitted>(*answer);
       const auto* error = answer ? std::get_if<Error>(&*answer) : nullptr;
-      const bool is_stolen = request.change == cluster::ChangeMemberRequest::Change::kBan;
+      using enum cluster::ChangeMemberRequest::Change;
+      const bool is_stolen = request.change == kBan || request.change == kRemove;
       if (done && is_stolen) world_.thefts.reported(world_.id_of(world_.host_called(request.host)), world_.id_of(by));
       const bool lost = is_stolen || world_.gone(world_.host_called(request.host));
       // And its answer was lost.

@@ -90,7 +90,8 @@ std::set<NodeId> World::roaming() const {
 }
 
 LayoutRecord World::only_layout() const {
-  return cluster::first_layout(1, options_.quorum.n, members_, cluster::rule_for(hosts(), options_.rule), roaming());
+  return cluster::first_layout(1, options_.quorum.n, members_, std::min(options_.rule, cluster::rule_for(hosts())),
+                               roaming());
 }
 
 bool World::roams(std::size_t host) const {

@@ -17,13 +17,13 @@ bool Withholding::is_stolen(const RowKey& key) const {
   if (!is_in(kWithheld, key) && !is_in(kJournal, key)) return false;
   const auto row = disk_.store.get(key);  // a save of this round may still fail
   if (!row) return is_in(kWithheld, key);
-  return std::ranges::any_of(row->versions, [this](const Version& one) { return ring_.bans.has(one.dot.node); });
+  return std::ranges::any_of(row->versions, [this](const Version& one) { return ring_.bans.is_stolen(one.dot.node); });
 }
 
 /// Finds the stolen rows, unless the last survey still holds. Returns false if a list cannot be read.
 bool Withholding::survey() const {
   constexpr std::size_t kPage = 256;
-  const std::pair now(ring_.bans.all().size(), rule_ != nullptr ? rule_->stamp() : 0);
+  const std::pair now(ring_.bans.thefts(), rule_ != nullptr ? rule_->stamp() : 0);
   if (surveyed_ == now || (stolen_.empty() && surveyed_ && surveyed_->first == now.first)) return true;
   surveyed_.reset();
   stolen_.clear();
@@ -45,7 +45,7 @@ bool Withholding::survey() const {
 
 /// Afterwards stolen_ is empty unless a row is stolen.
 bool Withholding::has_stolen_guard() const {
-  if (ring_.bans.all().empty()) return false;
+  if (ring_.bans.thefts() == 0) return false;
   const auto finds_guard = [this] {
     for (; !guards_.empty(); guards_.pop_back()) {
       const auto& key = guards_.back();
@@ -70,12 +70,12 @@ bool Withholding::must_wait(const RowKey& key) const {
 
 bool Withholding::waits(const RowKey& key, const Row& row) const {
   // A row with nothing else is left to the gate, which may have it from before the theft.
-  const auto is_honest = [this](const Version& one) { return !ring_.bans.has(one.dot.node); };
+  const auto is_honest = [this](const Version& one) { return !ring_.bans.is_stolen(one.dot.node); };
   return must_wait(key) && (row.versions.empty() || std::ranges::any_of(row.versions, is_honest));
 }
 
 bool Withholding::stays(const RowKey& key) const {
-  return !ring_.bans.all().empty() && (is_stolen(key) || must_wait(key));
+  return ring_.bans.thefts() != 0 && (is_stolen(key) || must_wait(key));
 }
 
 bool Withholding::would_wait(const RowKey& key) const {
@@ -90,7 +90,7 @@ bool Withholding::covers(const RowKey& key) const {
 }
 
 bool Withholding::covers(const PutRequest& put, bool is_own) const {
-  if (ring_.bans.all().empty()) return false;
+  if (ring_.bans.thefts() == 0) return false;
   const bool is_unchecked = is_own && !disk_.works_alone(shard_of(put.volume, put.partition_key));
   return std::ranges::any_of(put.rows, [&](const RowPut& one) {
     const RowKey key{put.volume, put.partition_key, one.sort_key};
@@ -112,7 +112,7 @@ void Withholding::end_return() {
 }
 
 bool Withholding::is_draining() const {
-  if (phase_ == Phase::kOpen || ring_.bans.all().empty() || ring_.roams()) return false;
+  if (phase_ == Phase::kOpen || ring_.bans.thefts() == 0 || ring_.roams()) return false;
   const auto first = disk_.store.hints(kJournal, 0, 1);
   return !first || !first->empty();
 }

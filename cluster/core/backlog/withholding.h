@@ -91,7 +91,7 @@ class Withholding : Uses<const Ring, const OwnDisk> {
   WaitingRule* rule_ = nullptr;
   mutable Phase phase_ = Phase::kStopped;        // the last run may have ended in any phase
   mutable std::vector<RowKey> stolen_, guards_;  // of the last survey; a carrier takes no new ones
-  mutable std::optional<std::pair<std::size_t, std::uint64_t>> surveyed_;  // with so many bans, and that stamp
+  mutable std::optional<std::pair<std::size_t, std::uint64_t>> surveyed_;  // with so many thefts, and that stamp
 };
 
 /// Moves an entry from the journal to the list of withheld ones.

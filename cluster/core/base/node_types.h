@@ -155,6 +155,9 @@ struct BanView {
   std::vector<NodeId> not_heard;  // members that are not known to have the ban
   std::vector<NodeId> unable;     // further such members, which have another format
   std::vector<NodeId> let_in;     // other members that it let in before its ban
+  bool is_theft = true;
+  /// A laptop's tokens are those of its user. The tokens of a removed server are still in use by programs.
+  bool ends_tokens = true;
 };
 
 /// The room for blocks (upkeep/room.h).

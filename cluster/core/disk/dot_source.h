@@ -93,6 +93,10 @@ class DotSource {
   Hlc floor(Shard shard) const;
   /// Sets the floor, and returns the record to save. It may always be lowered; reaper.h says when it may be raised.
   NodeMeta with_floor(Only<Reaper, Surrender>, Shard shard, Hlc floor);
+  /// Lowers all floors to `limit`. The caller saves the record.
+  void limit_floors(Only<Membership>, Hlc limit) {
+    for (auto& floor : meta_.floors) floor = std::min(floor, limit);
+  }
   /// Whether rows of that partition may be missing here that the other owners have (storage/disk/damage.h).
   bool lacks(Shard shard) const { return names_partition(meta_.incomplete, partition_of(shard)); }
   bool lacks_any() const {

@@ -108,7 +108,7 @@ Batch GuardRows::take(Message& message) {
     peer.has.insert(note.taken.begin(), note.taken.end());
   }
   Batch batch;
-  const auto is_stolen = [this](const Version& one) { return ring_.bans.has(one.dot.node); };
+  const auto is_stolen = [this](const Version& one) { return ring_.bans.is_stolen(one.dot.node); };
   for (auto& guard : note.rows) {
     const auto shard = shard_of(guard.key.volume, guard.key.partition_key);
     const auto stored = disk_.row_for_round(guard.key);

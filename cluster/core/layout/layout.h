@@ -39,9 +39,9 @@ inline constexpr double kMostLoad = 1.08;
 inline constexpr std::size_t kMostKeepers = 8;     // with more hosts, near hosts keep only the keys that they own
 inline constexpr std::size_t kMostTeamHosts = 64;  // kinfs is made for so many hosts with files; more get a warning
 
-/// Returns the rule for a cluster of that size, all of whose hosts know the rules up to `known`.
-constexpr PlacementRule rule_for(std::size_t hosts, PlacementRule known) {
-  return hosts > kMostKeepers ? known : std::min(known, PlacementRule::kRowsEverywhere);
+/// Returns the rule for a cluster of that size that hosts can join.
+constexpr PlacementRule rule_for(std::size_t hosts) {
+  return hosts > kMostKeepers ? PlacementRule::kFilesEverywhere : PlacementRule::kRowsEverywhere;
 }
 
 class Layout {

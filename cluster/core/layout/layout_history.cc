@@ -23,6 +23,7 @@ Role merge(const Role& a, const Role& b) {
     out.roams = b.roams;
     out.share_said = b.share_said;
   }
+  if (b.floor_limit) out.floor_limit = std::min(*b.floor_limit, a.floor_limit.value_or(*b.floor_limit));
   return out;
 }
 

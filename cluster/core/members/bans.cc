@@ -33,12 +33,15 @@ void BanKeeper::start(const NodeMeta& meta) {
   (void)adopt(std::move(bans));
 }
 
-Result<NodeId> BanKeeper::find(const std::string& host) const {
+Result<NodeId> BanKeeper::find(const std::string& host, bool is_theft) const {
   std::vector<std::string> described;
+  std::vector<NodeId> members;
   NodeId found{};
   for (const auto& m : ring_.peers.members()) {
     if (m.name != host && id_in_hex(m.node) != host) continue;
     found = m.node;
+    const bool is_near = ring_.placement.history().waits_for(m.node) && !ring_.placement.head().roams(m.node);
+    if (is_near && !ring_.bans.has(m.node)) members.push_back(m.node);
     const auto* part = ring_.bans.has(m.node)                        ? "shut out already"
                        : ring_.placement.history().is_member(m.node) ? "a member"
                                                                      : "a former member";
@@ -46,24 +49,30 @@ Result<NodeId> BanKeeper::find(const std::string& host) const {
   }
   if (described.empty()) return fail(Errc::kNotFound, "no host of this cluster is or was called " + host);
   if (described.size() == 1) return found;
+  if (!is_theft && members.size() == 1 && members.front() != run_.config.self && !ring_.peers.healthy(members.front()))
+    return members.front();
   // A guess could shut out the machine that has replaced the stolen one, and nothing takes that back.
   return fail(Errc::kInvalid,
               fmt::format("several hosts are or were called {}, so name the one to shut out by its id: {}", host,
                           fmt::join(described, ", ")));
 }
 
-void BanKeeper::ban(const Asker& asker, const std::string& host) {
-  const auto node = find(host);
+void BanKeeper::ban(const Asker& asker, const ChangeMemberRequest& request) {
+  const auto& host = request.host;
+  const bool is_theft = request.change == ChangeMemberRequest::Change::kBan;
+  const auto node = find(host, is_theft);
   if (!node) return net_.answer(run_.new_id(), asker, node.error());
   if (*node == run_.config.self) {
-    return net_.answer(run_.new_id(), asker,
-                       Error{Errc::kRefused, host + " is this host: shut it out on another member"});
+    return net_.answer(
+        run_.new_id(), asker,
+        Error{Errc::kRefused, host + " is this host: run `kinfs leave`, or remove it on another member"});
   }
+  if (auto error = is_theft ? std::nullopt : membership_.objection_to_remove(*node, request.force))
+    return net_.answer(run_.new_id(), asker, std::move(*error));
   Ban ban;
+  ban.is_theft = is_theft || run_.bug(PlantedBug::kDistrustRemoved);
   for (const auto& [member, role] : ring_.placement.history().head().roles) ban.known.insert(member);
-  auto next = ring_.bans.all();
-  next.try_emplace(*node, std::move(ban));
-  (void)adopt(std::move(next));
+  (void)adopt(kinfs::merge(ring_.bans.all(), {{*node, std::move(ban)}}));
   excuse_at_ms_ = run_.now.mono_ms;
   save([this, asker](const std::optional<Error>& error) {
     if (!error) return net_.answer(run_.new_id(), asker, membership_.admitted());
@@ -97,13 +106,17 @@ Bans BanKeeper::with_accomplices(Bans bans, const LayoutHistory& history) const 
   if (run_.bug(PlantedBug::kTrustAccomplices)) return bans;
   std::vector<NodeId> next;
   next.reserve(bans.size());
-  for (const auto& [node, ban] : bans) next.push_back(node);
+  for (const auto& [node, ban] : bans) {
+    if (ban.is_theft) next.push_back(node);
+  }
   while (!next.empty()) {
     const auto known = bans.at(next.back()).known;
     const auto guests = let_in_by(history, next.back());
     next.pop_back();
     for (const auto node : guests) {
-      if (!known.contains(node) && bans.try_emplace(node, Ban{known, {}}).second) next.push_back(node);
+      if (known.contains(node) || (bans.contains(node) && bans.at(node).is_theft)) continue;
+      bans = kinfs::merge(bans, {{node, Ban{known, {}}}});
+      next.push_back(node);
     }
   }
   return bans;
@@ -113,9 +126,10 @@ bool BanKeeper::adopt(Bans next) {
   next = with_accomplices(std::move(next), ring_.placement.history());
   next.erase(run_.config.self);
   if (next == ring_.bans.all()) return false;
-  const bool has_more = next.size() > ring_.bans.all().size();
+  const auto count = [this] { return ring_.bans.all().size() + ring_.bans.thefts(); };
+  const auto before = count();
   ring_.own_bans(this).set(std::move(next));
-  if (!has_more) return true;
+  if (count() == before) return true;
   effects_.say_members();
   tell_all();  // before the save, which may fail
   return true;
@@ -173,6 +187,8 @@ std::vector<BanView> BanKeeper::view() const {
   for (const auto& [node, ban] : ring_.bans.all()) {
     auto& view = out.emplace_back();
     view.node = node;
+    view.is_theft = ban.is_theft;
+    view.ends_tokens = ban.is_theft || (history.head().roles.contains(node) && history.head().roles.at(node).roams);
     for (const auto host : ring_.placement.hosts()) {
       if (!counts(host) || ban.heard.contains(host)) continue;
       (ring_.peers.format_of(host) != kFormatNumber ? view.unable : view.not_heard).push_back(host);

@@ -1,9 +1,9 @@
-// Shuts stolen hosts out: makes bans, learns of those that other nodes made, and keeps them on disk.
+// Shuts removed and stolen hosts out: makes bans, learns of those that other nodes made, and keeps them on disk.
 //
 // A node takes no message from a banned host, and sends it none. Invariants:
 //  - A node that takes a message knows all bans of its sender from then on (ban_list.h). So nothing that was written
 //    after a ban reaches the banned host by way of a third one.
-//  - A ban never ends. A host that a banned one let in, unknown to the node that made the ban, is banned too.
+//  - A ban never ends. A host that a stolen one let in, unknown to the node that made the ban, is banned too.
 //  - A banned host gets excused, by the node that made the ban or else by any member.
 //
 // Bans are no part of the layouts. A merge of layouts may undo an excuse (layout_history.h), and a cluster that is
@@ -28,22 +28,23 @@ class BanKeeper : Uses<Run, Ring, OwnDisk, Effects, Network> {
   /// Takes the bans from the record on disk. Call it after Membership::start.
   void start(const NodeMeta& meta);
   /// Bans the host with that name or id, which may be a former member. Answers with Admitted once the ban is on disk.
-  void ban(const Asker& asker, const std::string& host);
+  void ban(const Asker& asker, const ChangeMemberRequest& request);
   /// Merges the bans that came with a message. Call it before anything else of the message is used.
   void heard(const Message& message);
   /// Merges bans of a sender that is trusted.
   void take(const Bans& bans);
   /// Whether the sender would be banned here once its bans and its layouts, `theirs`, are merged.
   bool would_ban_sender(const Message& message, const LayoutHistory& theirs) const;
-  /// Bans the hosts that banned ones have let in. Call it when the layouts may have changed.
+  /// Bans the hosts that stolen ones have let in. Call it when the layouts may have changed.
   void look_at_layouts();
   void tick();
   std::vector<BanView> view() const;
 
  private:
-  /// Fails with kNotFound, and with kInvalid when several hosts have or had that name.
-  Result<NodeId> find(const std::string& host) const;
-  /// Returns `bans`, and bans of the hosts that the banned ones have let in since, as far as `history` tells.
+  /// Fails with kNotFound, and with kInvalid when several hosts have or had that name. A removal then means
+  /// the member, if that is a near host which is down.
+  Result<NodeId> find(const std::string& host, bool is_theft) const;
+  /// Returns `bans`, and bans of the hosts that the stolen ones have let in since, as far as `history` tells.
   Bans with_accomplices(Bans bans, const LayoutHistory& history) const;
   /// Goes by `next` from now on. Returns whether that changes anything; the caller must save then.
   bool adopt(Bans next);

@@ -3,7 +3,7 @@
 //
 // The node sends gossip to that host, which knows it, and takes gossip back from that one stranger. Invariants:
 //  - Nothing else is sent to the stranger or taken from it, until the layouts have it.
-//  - Its gossip is refused if it is banned, or if a banned host has let it in after its ban (bans.h).
+//  - Its gossip is refused if it is banned, or if a stolen host has let it in after its ban (bans.h).
 //  - The meeting counts only when the layouts and keys are on the disk.
 //
 // Threading: none.

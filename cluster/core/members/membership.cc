@@ -19,6 +19,11 @@ constexpr std::size_t kMaxActive = 8;  // layouts; each write has to reach its q
 Error busy(std::string text) { return {Errc::kBusy, std::move(text)}; }
 Error refused(std::string text) { return {Errc::kRefused, std::move(text)}; }
 
+/// A daemon sets no limit. The simulator does, to keep keys on the ring with a few hosts, as large clusters have them.
+PlacementRule wanted_rule(const NodeConfig& config, std::size_t hosts) {
+  return std::min(config.rule, rule_for(hosts));
+}
+
 Role::Part part_of(const LayoutHistory& history, NodeId node) {
   const auto role = history.head().roles.find(node);
   return role == history.head().roles.end() ? Role::Part::kMember : role->second.part;
@@ -31,7 +36,7 @@ void Membership::start(NodeMeta& meta) {
   const auto first = [&](std::uint64_t number, const std::vector<Member>& members,
                          PlacementRule rule = PlacementRule::kRing) {
     if (!config.roaming.empty()) rule = std::max(rule, PlacementRule::kRowsEverywhere);
-    rule = rule_for(members.size(), rule);
+    rule = std::min(rule, rule_for(members.size()));
     set_layouts(LayoutHistory(first_layout(number, config.quorum.n, members, rule, config.roaming)), members);
   };
   if (!config.members_grow) return first(config.layout_number, config.members, config.rule);
@@ -144,8 +149,8 @@ std::optional<Error> Membership::objection(const Member& member) const {
     // An excused host may come back under its old name, with another key, before that change has ended.
     if (!history().waits_for(m.node) || m.node == member.node) continue;
     const auto if_anew =
-        "; if this is the same machine with a new key, first remove the old member, on another host: 'kinfs leave "
-        "--lost " +
+        "; if this is the same machine with a new key, first remove the old member, on another host: 'kinfs "
+        "remove-host " +
         m.name + "'";
     // Host names ignore case, and so do the names of siblings.
     if (::strcasecmp(m.name.c_str(), member.name.c_str()) == 0) {
@@ -183,12 +188,15 @@ void Membership::admit(const Asker& asker, AdmitRequest request) {
                        refused("this host is a member already, and is called " + known_as->name +
                                ": go on with kinfs join --name " + known_as->name));
   }
-  auto error = request.only_asks ? refused("this host is no longer a member") : objection(member);
+  // A new server may have got its layouts from a laptop that was away when this one joined.
+  const bool is_stranger = request.roams && request.floor_limit && !history().head().roles.contains(member.node);
+  auto error = request.only_asks && !is_stranger ? refused("this host is no longer a member") : objection(member);
   if (error) return net_.answer(run_.new_id(), asker, std::move(*error));
   Role role;
   role.roams = request.roams;
   role.weight = member.weight;
   role.zone = member.zone;
+  role.floor_limit = request.floor_limit;
   make(asker, member.node, role, {member});
 }
 
@@ -212,14 +220,15 @@ Result<NodeId> Membership::find(const std::string& host) const {
 }
 
 std::optional<Error> Membership::objection_to_excuse(NodeId node, bool force) const {
-  if (node == run_.config.self) return refused("a host cannot remove itself as lost; run 'kinfs leave' without --lost");
+  if (node == run_.config.self) return refused("a host cannot remove itself; run 'kinfs leave'");
   const auto members = ring_.placement.head().preference(0);
   const auto healthy = std::count_if(members.begin(), members.end(), [&](NodeId n) { return ring_.peers.healthy(n); });
   if (force) return std::nullopt;
   if (ring_.peers.healthy(node)) {
-    return refused(
-        name_of(node) +
-        " answers, so it is not lost. Run 'kinfs leave' on that host, which first copies its data to the others");
+    return refused(name_of(node) +
+                   " answers, so it is not lost. Run 'kinfs leave' on that host, which first copies its data to the "
+                   "others; or add "
+                   "--force");
   }
   if (ring_.peers.format_of(node) != kFormatNumber) {
     return refused(name_of(node) + " has called with another release of kinfs, so it is not lost: upgrade all hosts. " +
@@ -237,6 +246,12 @@ std::optional<Error> Membership::objection_to_excuse(NodeId node, bool force) co
   return std::nullopt;
 }
 
+std::optional<Error> Membership::objection_to_remove(NodeId node, bool force) const {
+  if (!history().waits_for(node) || ring_.bans.has(node)) return std::nullopt;
+  if (!is_member()) return objection();
+  return ring_.placement.head().roams(node) ? std::nullopt : objection_to_excuse(node, force);
+}
+
 /// Once it has begun, nothing takes it back, and a host that leaves excuses nobody. So it does not begin while there is
 /// nobody to hand over to: whoever asks for it then mostly means one of those that are away.
 std::optional<Error> Membership::objection_to_leave() const {
@@ -247,7 +262,7 @@ std::optional<Error> Membership::objection_to_leave() const {
   }
   return refused("this would remove THIS host, " + name_of(self) +
                  ", and it reaches no other host that could take over its data. To remove another host that is lost, "
-                 "run 'kinfs leave --lost NAME'");
+                 "run 'kinfs remove-host NAME'");
 }
 
 void Membership::change(const Asker& asker, const ChangeMemberRequest& request) {
@@ -290,7 +305,7 @@ void Membership::change(const Asker& asker, const ChangeMemberRequest& request) 
   if (!error && (goes || (turns && !share.roams)) && *node == run_.config.self &&
       disk_.store.hint_count(kWithheld) != 0) {
     error = refused(
-        "some files are on this host alone, because a removed host has changed them. Save, restore or remove them "
+        "some files are on this host alone, because a stolen host has changed them. Save, restore or remove them "
         "first; see `Laptops that meet` in kinfs(7)");
   }
   if (!error && request.change == Change::kRoam && ring_.placement.head().near_hosts() == 1) {
@@ -327,7 +342,7 @@ void Membership::make(const std::optional<Asker>& asker, NodeId node, Role role,
   auto rule = role.roams ? PlacementRule::kRowsEverywhere : kCommonRule;
   const auto hosts = ring_.placement.head().hosts() + (is_new ? 1 : 0);
   if (hosts > std::min<std::size_t>(history().head().replicas, kMostKeepers))
-    rule = std::max(rule, rule_for(hosts, run_.config.rule));
+    rule = std::max(rule, wanted_rule(run_.config, hosts));
   Roles changed{{node, role}};
   for (auto [other, share] : run_.bug(PlantedBug::kLaptopsOwn) ? roles : Roles()) {
     share.roams = false;
@@ -335,6 +350,7 @@ void Membership::make(const std::optional<Asker>& asker, NodeId node, Role role,
     if (!history().has_near_host_besides(node)) changed.emplace(other, share);
   }
   making_->history.change(changed, rule);
+  limit_floors(making_->history);
   making_->saved_by = save();
 }
 
@@ -387,9 +403,18 @@ void Membership::set_layouts(LayoutHistory next, const std::vector<Member>& memb
   if (history().fills_itself(run_.config.self) && !run_.bug(PlantedBug::kServeUnfilled)) disk_.dots.lacks_all();
 }
 
+void Membership::limit_floors(const LayoutHistory& next) {
+  const auto& known = history().head().roles;
+  for (const auto& [node, role] : next.head().roles) {
+    const bool is_news = role.floor_limit && (!known.contains(node) || known.at(node).floor_limit != role.floor_limit);
+    if (is_news && !run_.bug(PlantedBug::kKeepFloors)) disk_.dots.limit_floors(this, *role.floor_limit);
+  }
+}
+
 void Membership::adopt(LayoutHistory next, const std::vector<Member>& members) {
   const auto head = history().head().id;
   const auto base = history().base().id;
+  limit_floors(next);
   set_layouts(std::move(next), members);
   may_settle_ = true;
   if (history().head().id != head) head_since_ = run_.last_id();
@@ -432,7 +457,7 @@ void Membership::save_failed(std::uint64_t origin, const Error& error) {
 /// The first near host does it for all. Where each host is an owner of everything, there is nothing to change.
 void Membership::turn_to_latest_rule() {
   const auto& head = ring_.placement.head();
-  const auto rule = rule_for(head.hosts(), run_.config.rule);
+  const auto rule = wanted_rule(run_.config, head.hosts());
   if (history().changing() || history().head().rule >= rule || objection()) return;
   if (head.hosts() <= head.replicas()) return;
   const auto first = std::ranges::find_if(ring_.placement.hosts(), [&](NodeId node) { return !head.roams(node); });
@@ -495,7 +520,7 @@ void Membership::repeat_overtaken_changes(LayoutHistory& merged) const {
       const auto& settled = history().base().roles;
       const bool is_forgotten = role.roams && is_part && settled.contains(node) && settled.at(node).part == role.part &&
                                 (!roles.contains(node) || roles.at(node).part != role.part);
-      if ((was_away || is_forgotten) && !ring_.bans.has(author)) has_more |= lost.emplace(node, role).second;
+      if ((was_away || is_forgotten) && !ring_.bans.is_stolen(author)) has_more |= lost.emplace(node, role).second;
     }
   }
   if (!lost.empty()) merged.change(lost);

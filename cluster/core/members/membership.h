@@ -62,6 +62,8 @@ class Membership : Uses<Run, Ring, OwnDisk, Effects, Network> {
   void excuse(NodeId node);
   /// Returns why that host cannot be excused now; nullopt when it can.
   std::optional<Error> objection_to_excuse(NodeId node, bool force) const;
+  /// Returns why that host cannot be removed now; nullopt when it can. A laptop can go at any time.
+  std::optional<Error> objection_to_remove(NodeId node, bool force) const;
   /// The answer to a change: the members as a new host needs to know them.
   Admitted admitted() const;
   /// Sends gossip to all peers, as effects of `origin`.
@@ -104,8 +106,10 @@ class Membership : Uses<Run, Ring, OwnDisk, Effects, Network> {
   Result<NodeId> find(const std::string& host) const;
   void make(const std::optional<Asker>& asker, NodeId node, Role role, std::vector<Member> members);
   void made();
+  /// Applies each Role::floor_limit of `next` that is news here.
+  void limit_floors(const LayoutHistory& next);
   void repeat_overtaken_changes(LayoutHistory& merged) const;
-  /// Has each host keep all rows, as soon as all hosts know how to.
+  /// Replaces the older rule of a stored layout.
   void turn_to_latest_rule();
   struct Spreading;
   bool has_spread(const Spreading& made) const;

@@ -19,15 +19,21 @@ class BanList {
  public:
   const Bans& all() const { return bans_; }
   bool has(NodeId node) const { return bans_.contains(node); }
+  bool is_stolen(NodeId node) const { return is_stolen_in(bans_, node); }
+  /// The number of stolen hosts, which only grows.
+  std::size_t thefts() const { return thefts_; }
   void set(Bans bans) {
     bans_ = std::move(bans);
+    thefts_ = std::ranges::count_if(bans_, [](const auto& entry) { return entry.second.is_theft; });
     sum_ = bans_.empty() ? 0 : read_be64(bytes_view(md5(encode_bans(bans_))));
   }
   /// Notes the sum that came with a message.
   void note(const Message& received) { sums_[received.from] = received.ban_sum; }
-  /// Whether `received` may have left before its sender knew of all these bans.
+  /// Whether `received` may have left before its sender knew of all these thefts.
   bool is_news_to(const Message& received) const {
-    const auto is_missing = [&](const auto& entry) { return !received.bans.contains(entry.first); };
+    const auto is_missing = [&](const auto& entry) {
+      return entry.second.is_theft && !is_stolen_in(received.bans, entry.first);
+    };
     return received.ban_sum != sum_ && std::ranges::any_of(bans_, is_missing);
   }
   /// Adds what the receiver needs to a message that is about to leave.
@@ -42,7 +48,10 @@ class BanList {
   }
 
  private:
+  static bool is_stolen_in(const Bans& bans, NodeId node) { return bans.contains(node) && bans.at(node).is_theft; }
+
   Bans bans_;
+  std::size_t thefts_ = 0;
   std::uint64_t sum_ = 0;
   std::map<NodeId, std::uint64_t> sums_;  // of each peer, as it said last
 };

@@ -19,7 +19,7 @@ Result<std::vector<std::uint32_t>> withhold_stolen(const Run& run, const Ring& r
     auto& write = all[i];
     const auto is_stolen = [&](const auto& entry) {
       return std::ranges::any_of(entry.second.versions, [&](const Version& version) {
-        if (!ring.bans.has(version.dot.node)) return false;
+        if (!ring.bans.is_stolen(version.dot.node)) return false;
         const auto here = disk.row({write.volume, write.partition_key, entry.first});
         return here && !(here->context.covers(version.dot) && here->context.has_seen(version));
       });

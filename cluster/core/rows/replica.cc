@@ -213,7 +213,7 @@ void Replica::read_page(const Message& message, const ReadPage& read) {
   const auto is_withheld = [&](const auto& row) {
     return backlog_.withholding.covers(RowKey{read.volume, read.partition_key, row.first});
   };
-  if (!ring_.bans.all().empty() && std::ranges::any_of(page->rows, is_withheld))
+  if (ring_.bans.thefts() != 0 && std::ranges::any_of(page->rows, is_withheld))
     return refuse(origin, to, not_out_yet());
   auto stat = disk_.store.stat(read.volume, read.partition_key);
   if (!stat) return refuse(origin, to, std::move(stat).error());

@@ -522,7 +522,7 @@ void AntiEntropy::begin_check() {
   while (at.places < Checked::kPlaces && at.kind() == kind && items.size() < kPageItems) {
     auto page = disk_.store.items(kind, static_cast<Shard>(at.places % kPartitions), at.after, kPageItems);
     if (!page) {
-      page.error().text += "; restart kinfsd there for a repair, or remove that host with `kinfs leave --lost`";
+      page.error().text += "; restart kinfsd there for a repair, or remove that host with `kinfs remove-host`";
       obstacle_ = Obstacle{run_.config.self, page.error()};
       give_from_ms_ = run_.now.mono_ms + kCheckAgainMs;
       return;

@@ -43,7 +43,9 @@ class Horizon : Uses<Run, const Ring, OwnDisk, Effects> {
   explicit Horizon(Uses shared) : Uses(shared) {}
   void start();
   /// Puts with a clock up to the limit get a new clock.
-  Hlc limit() const { return std::max({disk_.dots.horizon(), learned_, guess_}); }
+  Hlc limit() const { return std::max(known_limit(), guess_); }
+  /// The same without the guess of a start. It stands still while a member is away.
+  Hlc known_limit() const { return std::max(disk_.dots.horizon(), learned_); }
   /// Whether limit() is above all floors: since its start, this node has heard each member, or one for which this held
   /// and whose clock is not far ahead. Once true, it stays so.
   bool can_date() const { return can_date_; }

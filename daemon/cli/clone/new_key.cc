@@ -223,7 +223,7 @@ int Rekeying::finish() const {
   if (const auto synced = sync_folder_of(next_file()); !synced) return unfinished(give_up(synced.error()));
   fmt::print(
       "this machine is {} now, with its own key; `kinfs sync` waits until its changes have arrived.\n"
-      "The former key stays a member, for the other machine. If there is none, run after that: kinfs leave --lost {}\n",
+      "The former key stays a member, for the other machine. If there is none, run after that: kinfs remove-host {}\n",
       next->name, id_in_hex(next->former_id));
   if (!fstab_directories(absolute_path(old_.socket)).empty())
     complain(

@@ -228,7 +228,8 @@ std::vector<std::string> notes_on(const Status& s) {
   }
   if (s.only_here != 0 && s.unsent.age_s >= 3600)
     out.push_back(fmt::format("Changes have been waiting for {}.", duration_words(s.unsent.age_s)));
-  const bool has_way_out = std::ranges::count(s.problems, Problem::Kind::kUnsentChanges, &Problem::kind) != 0;
+  const bool has_way_out =
+      s.cluster.is_shut_out || std::ranges::count(s.problems, Problem::Kind::kUnsentChanges, &Problem::kind) != 0;
   if (s.node.roaming && !s.reaches_server() && !s.line.paused && !has_way_out)
     out.push_back(
         fmt::format("Changes are exchanged when {} is in reach again. {}.", s.server_words(), kIfReplacedWords));

@@ -11,11 +11,12 @@ namespace {
 /// Names the value of an option whose definition has no type_name(): by this table, or else by the option's last word.
 std::string value_name_of(const std::string& option) {
   constexpr std::pair<std::string_view, const char*> kNames[] = {
-      {"--socket", "PATH"},  {"--to", "PATH"},      {"--keep", "PATH"},   {"--config", "FILE"},
-      {"--mount", "DIR"},    {"--lost", "HOST"},    {"--stolen", "HOST"}, {"--at", "TIME"},
-      {"--since", "TIME"},   {"--valid", "TIME"},   {"--exec", "CMD"},    {"--withdraw", "ID"},
-      {"-o", "OPTIONS"},     {"--uidmap", "PAIR"},  {"--gidmap", "PAIR"}, {"--for", "TIME"},
-      {"--send", "RATE"},    {"--receive", "RATE"}, {"--share", "NAME"},  {"--same-person", "THERE:HERE"},
+      {"--socket", "PATH"},  {"--to", "PATH"},    {"--keep", "PATH"},
+      {"--config", "FILE"},  {"--mount", "DIR"},  {"--at", "TIME"},
+      {"--since", "TIME"},   {"--valid", "TIME"}, {"--exec", "CMD"},
+      {"--withdraw", "ID"},  {"-o", "OPTIONS"},   {"--uidmap", "PAIR"},
+      {"--gidmap", "PAIR"},  {"--for", "TIME"},   {"--send", "RATE"},
+      {"--receive", "RATE"}, {"--share", "NAME"}, {"--same-person", "THERE:HERE"},
       {"--dial", "ADDRESS"}, {"--from", "FILE"}};
   for (const auto& [name, value] : kNames) {
     if (name == option) return value;

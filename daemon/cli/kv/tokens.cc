@@ -35,8 +35,9 @@ Result<TokenTable> read_tokens(const std::string& socket) {
     auto page = session->call([&](auto& c) { return c.scan(from.volume, from.partition_key, from.sort_key, {}); });
     if (!page) return pass(std::move(page));
     for (const auto& [id, row] : page->rows) {
-      if (auto token = access_in(row);
-          token && std::ranges::count(status->stolen, token->issuer, &Status::Stolen::id) == 0)
+      auto token = access_in(row);
+      const auto ends_it = [&token](const Status::Stolen& one) { return one.ends_tokens && one.id == token->issuer; };
+      if (token && std::ranges::none_of(status->stolen, ends_it))
         valid.push_back({id, std::move(*token), row.versions.front()});
       from.sort_key = id + '\0';
     }

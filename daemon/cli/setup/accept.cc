@@ -82,10 +82,9 @@ int accept_changes(const WalkOptions& where, const AcceptOptions& options) {
   const auto changes = changes_to_accept(*session, *start, options);
   if (!changes) return give_up(changes.error());
   if (changes->empty()) {
-    complain(options.all
-                 ? "no change of a removed or stolen host waits here"
-                 : printable(start->path) +
-                       " has no change of a removed or stolen host that waits; `kinfs accept -n --all` lists them");
+    complain(options.all ? "no change of a stolen host waits here"
+                         : printable(start->path) +
+                               " has no change of a stolen host that waits; `kinfs accept -n --all` lists them");
     return kExitAttention;
   }
   std::set<std::string> printed;

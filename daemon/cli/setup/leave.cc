@@ -14,24 +14,11 @@
 #include "daemon/cli/setup/handing_over.h"
 #include "daemon/cli/setup/last_copies.h"
 #include "daemon/cli/setup/only_server.h"
-#include "daemon/cli/setup/stolen.h"
 #include "fs/past/calls.h"
 #include "storage/base/whole_file.h"
 
 namespace kinfs::daemon {
 namespace {
-
-/// Says what a host that was removed as lost can still do. It comes before the wait, which may be long.
-void say_what_lost_allows(const Status& status, const std::string& host) {
-  for (const auto& stolen : status.stolen) {
-    if (stolen.name == host || stolen.id == host) return;
-  }
-  complain(
-      fmt::format("{0} can read nothing new with its own key, but that key stays valid: if it comes back, the changes "
-                  "and removals that were made on it reach all hosts, and so do hosts that it has let in. If it may be "
-                  "in the wrong hands, run: kinfs remove-host {0}",
-                  printable(host)));
-}
 
 bool is_leaving(const Status::Cluster& cluster) {
   return cluster.knows_members && !cluster.is_member && !cluster.is_excused;
@@ -51,7 +38,7 @@ Result<void> check_can_leave(const LastCopies& last, const Status& status) {
   if (std::ranges::none_of(last.report.hosts, stays)) {
     return fail(Errc::kRefused,
                 fmt::format("this would remove THIS host, {}, and it reaches no other host that stays and could take "
-                            "over its data. To remove another host that is lost, run 'kinfs leave --lost NAME'",
+                            "over its data. To remove another host that is lost, run 'kinfs remove-host NAME'",
                             status.node.name));
   }
   return check_room_for(last, status.node.name, status.disk.block_bytes, status.quorum.wanted);
@@ -156,11 +143,13 @@ int tell_departure(const std::string& socket, bool has_exceptions) {
 }
 
 int leave_itself(const std::string& socket, Session& session, const Status& status, bool drops_history) {
-  if (status.cluster.is_excused) {
-    return give_up({Errc::kRefused,
-                    fmt::format("{} was taken for lost, and is no longer a member, so it cannot leave. It may have "
-                                "files that no other host has, so do not delete {}; see leave --lost in kinfs(1)",
-                                status.node.name, status.disk.path)});
+  if (status.cluster.is_excused || status.cluster.is_shut_out) {
+    return give_up(
+        {Errc::kRefused,
+         fmt::format(
+             "{} was removed, and is no longer a member, so it cannot leave. It may have "
+             "files that no other host has, so do not delete {}; see `A host that was removed` in kinfs-howto(7)",
+             status.node.name, status.disk.path)});
   }
   auto exceptions = is_leaving(status.cluster) ? Result<std::string>(noted_exceptions(status))
                                                : begin_departure(socket, session, status, drops_history);
@@ -174,61 +163,22 @@ int leave_itself(const std::string& socket, Session& session, const Status& stat
   return code;
 }
 
-int remove_lost(const std::string& socket, Session& session, const Status& status, const LeaveOptions& options) {
-  // Afterwards the hosts forget in which local folders it had files.
-  const auto loss = loss_words(socket, options.lost);
-  const auto changed =
-      session.change_member({options.lost, cluster::ChangeMemberRequest::Change::kExcuse, options.force, 1, ""});
-  if (!changed) return give_up(changed.error());
-  if (!loss.empty()) complain(loss);
-  // A near host may have confirmed writes that it alone still has, so it keeps its key.
-  for (const auto& one : status.ring.value_or(Status::Ring()).hosts) {
-    if (!one.roaming || (one.name != options.lost && one.id != options.lost)) continue;
-    const int code = shut_out_of_share({.socket = socket, .host = one.id});
-    if (auto followed = follow_change(socket, false); !followed) return give_up(followed.error());
-    fmt::print("{} is no longer a member.\n", printable(one.name));
-    return code;
-  }
-  say_what_lost_allows(status, options.lost);
-  // Laptops own nothing, so no copies move until a new server joins.
-  if (is_only_server(status, options.lost)) {
-    fmt::print("{} is no longer a member.\n", printable(options.lost));
-    print_steps_to_new_server(status);
-  } else {
-    if (auto followed = follow_change(socket, false); !followed) return give_up(followed.error());
-    fmt::print(
-        "{} is no longer a member. The other hosts have replaced its copies from their own{}.\n"
-        "Unsent changes and history that only it had are not among them.\n",
-        printable(options.lost), loss.empty() ? "" : ", as far as they had any");
-  }
-  tell_of_daily_backup(status, options.lost);
-  return kExitDone;
-}
-
 }  // namespace
 
 int leave(const LeaveOptions& options) {
   const auto socket = socket_path_of(options.socket);
-  if (!options.stolen.empty())
-    return shut_out(
-        {options.socket, options.stolen, ShutOutOptions::Reason::kStolen, /*force=*/true, options.has_no_share});
-  const bool self_leaves = options.lost.empty();
-  if (self_leaves && options.force) return wrong_usage("--force requires --lost");
-  if (self_leaves) {
-    if (const auto mounted = mounted_through(socket); !mounted.empty()) {
-      return give_up(
-          {Errc::kRefused,
-           fmt::format(
-               "{} is mounted here, and would stop working when this host leaves. Unmount it first: kinfs umount {}",
-               printable(mounted.front()), printable(mounted.front()))});
-    }
+  if (const auto mounted = mounted_through(socket); !mounted.empty()) {
+    return give_up(
+        {Errc::kRefused,
+         fmt::format(
+             "{} is mounted here, and would stop working when this host leaves. Unmount it first: kinfs umount {}",
+             printable(mounted.front()), printable(mounted.front()))});
   }
   auto session = Session::open(socket);
   if (!session) return give_up(session.error());
   auto status = session->status();
   if (!status) return give_up(status.error());
-  return self_leaves ? leave_itself(socket, *session, *status, options.drops_history)
-                     : remove_lost(socket, *session, *status, options);
+  return leave_itself(socket, *session, *status, options.drops_history);
 }
 
 }  // namespace kinfs::daemon

@@ -28,8 +28,10 @@ Result<void> meet_inviter(Session& session, const cluster::Invitation& invitatio
   if (has_ended) return answer.map([](const MeetResponse&) {});
   return fail(
       Errc::kUnavailable,
-      fmt::format("kinfsd has not met {} at {}. Check the network, and that no disk is full; then run this again",
-                  printable(invitation.host), printable(invitation.address)));
+      fmt::format(
+          "kinfsd has not met {} at {}. Check the network, and that no disk is full; then run this again{}",
+          printable(invitation.host), printable(invitation.address),
+          invitation.dials.empty() ? "" : ". If that host has never heard of this one, get a code without --dial"));
 }
 
 /// The data directory has the members. The configuration says whom to ask for them if that is emptied.
@@ -54,9 +56,14 @@ Result<void> take_new_code(const Config& config, const std::string& file, cluste
   if (!invitation.dials.empty()) return meet_inviter(*session, invitation);
   auto keys = read_key_file(config.key_file);
   if (!keys) return pass(std::move(keys));
-  // A host that was shut out, or removed while it was off, learns that here. Nor is a host let in anew that the cluster
-  // has never heard of: the others would take its old files for removed ones.
-  auto others = ask_to_admit(invitation, {.member = member_of(*keys, config.name, config.address), .only_asks = true},
+  const auto limit = session->ask<FloorLimitCall>({});
+  if (!limit) return tl::unexpected(limit.error());
+  // A host that was shut out, or removed while it was off, learns that here.
+  auto others = ask_to_admit(invitation,
+                             {.member = member_of(*keys, config.name, config.address),
+                              .roams = status->node.roaming,
+                              .only_asks = true,
+                              .floor_limit = Hlc{limit->clock}},
                              config.listen);
   if (!others) return pass(std::move(others));
   if (auto met = meet_inviter(*session, invitation); !met) return met;

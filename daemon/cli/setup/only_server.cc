@@ -32,8 +32,7 @@ void print_steps_to_new_server(const Status& status) {
       "  2. On the new server, run `kinfs join CODE --mount DIR`. It gets the files from {0}.\n"
       "  3. On each other laptop, run `kinfs join CODE`, with a code from `kinfs invite` on the new server.\n"
       "     A laptop that is away can do that when it is back, and keeps its unsent work.\n"
-      "If {0} has been away itself, begin on the laptop that has reached the server last instead:\n"
-      "{0} cannot tell the new server of laptops that have joined meanwhile.\n",
+      "If {0} has been away itself, the latest files appear when the other laptops are back.\n",
       status.node.name, of_instance("kinfs", " --share "));
 }
 

@@ -15,13 +15,14 @@ OtherHosts hosts_of_all_shares() {
       continue;
     }
     auto known = read_register(*session).value_or(Register());
-    const auto add = [&](const std::string& name, const std::string& id, bool is_shut_out) {
+    const auto add = [&](const std::string& name, const std::string& id, const Status::Stolen* ban) {
       const auto is_listed = [&](const HostInShare& one) { return one.id == id; };
       if (id != status->node.id && std::ranges::none_of(out.all, is_listed))
-        out.all.push_back({share.name, name, id, known.hosts[id].machine, is_shut_out});
+        out.all.push_back(
+            {share.name, name, id, known.hosts[id].machine, ban != nullptr, ban != nullptr && ban->is_theft});
     };
-    for (const auto& one : status->stolen) add(one.name, one.id, /*is_shut_out=*/true);
-    for (const auto& one : status->ring.value_or(Status::Ring()).hosts) add(one.name, one.id, /*is_shut_out=*/false);
+    for (const auto& one : status->stolen) add(one.name, one.id, &one);
+    for (const auto& one : status->ring.value_or(Status::Ring()).hosts) add(one.name, one.id, nullptr);
   }
   return out;
 }

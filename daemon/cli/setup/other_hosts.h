@@ -11,7 +11,7 @@ struct HostInShare {
   std::string share;  // of this machine
   std::string name, id;
   std::string machine;  // empty: unknown
-  bool is_shut_out = false;
+  bool is_shut_out = false, is_stolen = false;
 };
 
 struct OtherHosts {

@@ -184,7 +184,7 @@ int reset_host(const ResetOptions& options, const std::string& socket) {
   if (!dispensable)
     fmt::print(
         "The kept data may have changes that no other host has: export it before you delete it. Its history was not "
-        "handed over.\nIf other hosts still list this one, run on one of them: kinfs leave --lost {}\n",
+        "handed over.\nIf other hosts still list this one, run on one of them: kinfs remove-host {}\n",
         config.name);
   return kExitDone;
 }

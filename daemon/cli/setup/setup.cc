@@ -160,8 +160,8 @@ int join_as_member(const NewHost& host, const JoinOptions& options, const cluste
   if (auto taken = take_new_code(config, host.config_file(), invitation); !taken) {
     if (taken.error().code == Errc::kRefused) {
       taken.error().text +=
-          "\nkinfs: this host keeps its files. If it is no member any more, or the cluster has never heard of it, see "
-          "LEAVE KINFS in kinfs-howto(7), and join anew";
+          "\nkinfs: this host keeps its files. If it is no member any more, see `A host that was removed` in "
+          "kinfs-howto(7)";
     }
     return give_up(taken.error());
   }

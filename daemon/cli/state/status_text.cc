@@ -65,7 +65,7 @@ void print_space(std::FILE* out, const Status& s, const std::string& self) {
         out,
         "space kept        {} on {} for {}, which is away and may have edited versions that were replaced since{}\n",
         bytes_words(kept.bytes), self, host,
-        may_be_lost ? "; if it is gone for good, run: kinfs leave --lost " + host : "");
+        may_be_lost ? "; if it is gone for good, run: kinfs remove-host " + host : "");
   }
   const auto& away = space.waits_for;
   if (away.empty()) return;

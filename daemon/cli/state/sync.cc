@@ -155,6 +155,9 @@ class AmongLaptops {
 
 Left left_to_give(const Status& status, Session& /*session*/) {
   if (auto paused = pause_words(status); !paused.empty()) return {std::move(paused), true, true};
+  const auto removal = std::ranges::find(status.problems, Problem::Kind::kNoMember, &Problem::kind);
+  if (status.cluster.is_shut_out && removal != status.problems.end())
+    return {fmt::format("{}; {}", removal->words, removal->way_out), true, true};
   const auto up = others_up(status);
   const bool is_alone = status.node.roaming ? std::all_of(up.begin(), up.end(), is_roaming) : up.empty();
   if (is_alone && status.hosts.size() > 1) {

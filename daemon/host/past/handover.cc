@@ -222,7 +222,7 @@ Task<Result<HandoverReport>> HistoryHandover::hand_over(HandoverRequest request)
 Task<Result<HandoverReport>> HistoryHandover::offer_part(HandoverRequest request) {
   if (host_.node().carries_stolen_rows()) {  // an heir would show versions by the wider rights that it knows
     co_return fail(Errc::kRefused, host_.node().name_of(host_.node().self()) +
-                                       " keeps changes of a removed or stolen host; see `kinfs status` there");
+                                       " keeps changes of a stolen host; see `kinfs status` there");
   }
   // If they cannot go, the count below names their versions.
   if (auto& node = host_.node(); request.next == 0 && !request.moves_blocks && node.roams(node.self())) {

@@ -75,7 +75,7 @@ void add_own_problems(const cluster::Node& node, bool saves_fail, Status& s) {
   if (node.journal_waits())
     s.add_own(kUnsentChanges, "has changes that have not reached " + s.server_words(), way_out_of_unsent(node, s));
   if (s.withheld != 0)
-    s.add_own(kWithheldChanges, "keeps changes of a removed or stolen host",
+    s.add_own(kWithheldChanges, "keeps changes of a stolen host",
               "check them, then `kinfs accept` or undo them; see `Laptops that meet` in kinfs(7)");
   if (node.is_sealed()) s.add_own(kFailedWrites, "takes no writes", "let `kinfs replace-disk` finish, or end it");
   if (s.disk.full) s.add_own(kDiskFull, "has a full disk", way_out_of_full_disk(node, node.self()));
@@ -91,6 +91,19 @@ void add_own_problems(const cluster::Node& node, bool saves_fail, Status& s) {
 
 }  // namespace
 
+void report_own_removal(const std::string& member, Status& status) {
+  using enum Problem::Kind;
+  status.cluster.is_shut_out = true;
+  // These ask for a connection, which would not help.
+  std::erase_if(status.problems, [](const Problem& one) {
+    return one.kind == kUnsentChanges || one.kind == kHostDown || one.kind == kHostUnseen ||
+           one.kind == kHostLacksChanges;
+  });
+  status.add_own(kNoMember, fmt::format("was removed from the share, so {} refuses it", member),
+                 "its files stay here, but no change is sent or fetched. To get unsent work out, turn the mount into "
+                 "plain files with `kinfs eject DIR`; see `A host that was removed` in kinfs-howto(7)");
+}
+
 void add_node_problems(const cluster::Node& node, bool saves_fail, Status& status) {
   using enum Problem::Kind;
   auto& out = status.problems;
@@ -98,9 +111,13 @@ void add_node_problems(const cluster::Node& node, bool saves_fail, Status& statu
     if (peer.member.node != node.self()) add_peer(node, peer, out);
   }
   for (const auto& stolen : status.stolen) {
-    for (const auto& host : stolen.not_heard)
+    for (const auto& host : stolen.not_heard) {
+      // A server that was only removed is dead, and a laptop hears of that when it is back.
+      const auto member = std::ranges::find(status.hosts, host, &Status::Host::name);
+      if (!stolen.ends_tokens && member != status.hosts.end() && member->roaming) continue;
       out.push_back(
           problem_of(kBanUnheard, host, fmt::format("has not heard that {} is shut out", stolen.name), kBringItBack));
+    }
     for (const auto& host : stolen.older_release)
       out.push_back(
           problem_of(kBanUnenforced, host, fmt::format("needs an update to shut {} out", stolen.name), kUpgradeIt));

@@ -124,7 +124,7 @@ std::vector<Status::Stolen> stolen_of(const cluster::Node& node) {
   std::vector<Status::Stolen> out;
   for (const auto& ban : node.bans()) {
     out.push_back({node.name_of(ban.node), id_in_hex(ban.node), sorted_names(node, ban.not_heard),
-                   sorted_names(node, ban.unable), sorted_names(node, ban.let_in)});
+                   sorted_names(node, ban.unable), sorted_names(node, ban.let_in), ban.is_theft, ban.ends_tokens});
   }
   return out;
 }
@@ -138,7 +138,7 @@ std::vector<Status::Task::Down> down_hosts_of(const cluster::Node& node) {
     const auto& host = peer.member;
     if (!awaited.contains(host.node) || !peer.suspected || node.is_banned(host.node)) continue;
     const auto* force = node.needs_force(host.node) ? " --force" : "";
-    out.push_back({host.name, node.roams(host.node) ? "" : fmt::format("kinfs leave --lost {}{}", host.name, force)});
+    out.push_back({host.name, node.roams(host.node) ? "" : fmt::format("kinfs remove-host {}{}", host.name, force)});
   }
   return out;
 }

@@ -102,7 +102,7 @@ Task<Result<Bytes>> Withheld::accept(RowKey key) {
   auto row = access_.store().get(key);
   if (!row) co_return pass(std::move(row));
   auto stolen = row->versions;
-  std::erase_if(stolen, [this](const Version& version) { return !access_.node().is_banned(version.dot.node); });
+  std::erase_if(stolen, [this](const Version& version) { return !access_.node().is_stolen(version.dot.node); });
   if (stolen.empty() || !access_.store().has_hint(cluster::kWithheld, key)) co_return done;
   // The copy would be the latest version, and take the plain name from this host's own edit.
   const auto name = key.volume == kVolumeHome && fs::directory_of(key.partition_key) ? fs::name_of(key.sort_key) : "";

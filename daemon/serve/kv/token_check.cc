@@ -32,6 +32,7 @@ Task<Result<std::shared_ptr<const AccessToken>>> TokenCheck::check(std::string t
   if (known == known_.end() || cluster::EventLoop::mono_ms() - known->second.read_ms >= kTrustMs) {
     auto done = co_await read(*id);
     for (const auto& ban : access_.node().bans()) {
+      if (!ban.ends_tokens) continue;
       const auto stolen = id_in_hex(ban.node);
       std::erase_if(known_, [&](const auto& entry) { return entry.second.token->issuer == stolen; });
     }

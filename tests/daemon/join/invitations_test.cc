@@ -73,7 +73,7 @@ TEST_F(InvitationsTest, ATheftWithdrawsTheInvitationsFromBeforeIt) {
   in = open();
   in.set_bans(1);
   EXPECT_EQ(in.list(kNow).size(), 1u);
-  EXPECT_NE(words(in.begin(before, kHost, kNow)).find("shut out"), std::string::npos);
+  EXPECT_NE(words(in.begin(before, kHost, kNow)).find("reported as stolen"), std::string::npos);
   EXPECT_EQ(words(in.begin(after, kHost, kNow)), "may come in");
 }
 

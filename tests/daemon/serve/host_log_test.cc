@@ -66,7 +66,7 @@ TEST_F(HostLogTest, LostAndStolenHostsAreNamedOnce) {
   remove("host3", cluster::ChangeMemberRequest::Change::kBan);
   ASSERT_EQ(lines.size(), 3u);
   EXPECT_EQ(lines[0], "host3 was removed as lost, on host1");
-  EXPECT_TRUE(lines[1].ends_with("kinfs leave --stolen host3"));
+  EXPECT_TRUE(lines[1].ends_with("kinfs remove-host host3"));
   EXPECT_TRUE(lines[2].starts_with("host3 is shut out"));
 }
 

@@ -1,4 +1,4 @@
-#include "daemon/cli/setup/stolen.h"
+#include "daemon/cli/setup/remove_host.h"
 
 #include <fmt/format.h>
 #include <fmt/ranges.h>
@@ -11,7 +11,10 @@
 #include "daemon/cli/common/conflict_search.h"
 #include "daemon/cli/common/instances.h"
 #include "daemon/cli/common/process.h"
+#include "daemon/cli/common/progress.h"
+#include "daemon/cli/common/session.h"
 #include "daemon/cli/common/thefts.h"
+#include "daemon/cli/setup/handing_over.h"
 #include "daemon/cli/setup/last_copies.h"
 #include "daemon/cli/setup/only_server.h"
 #include "daemon/cli/setup/other_hosts.h"
@@ -38,38 +41,39 @@ bool may_confirm_soon(const Status& status, const Status::Stolen& stolen) {
   });
 }
 
-int report_ban(const Status& status, const Status::Stolen& stolen, bool is_theft, bool was_near) {
+int report_ban(const Status& status, const Status::Stolen& stolen, bool was_near) {
   const auto& name = stolen.name;
   const auto gaps = gaps_of(stolen);
   fmt::print("{} is shut out {}: its keys are refused, and its connections are closed.\n", name,
              gaps.empty() ? "on all hosts" : "on the hosts that have heard of it");
-  if (is_theft) {
-    fmt::print(
-        "The files that are on its disk stay readable to the thief: change the passwords and keys among them.\n");
-  } else {
-    fmt::print(
-        "It keeps the files that are on its disk, and its unsent work stays there; see A COLLEAGUE LEAVES in "
-        "kinfs-howto(7).\n");
-  }
   fmt::print(
-      "Tokens that were created on it have ended. See `kinfs token list`, and revoke any that it knew or that you do "
-      "not know.\n");
-  if (status.cluster.by_invitation) {
+      "{}\n",
+      stolen.is_theft
+          ? "The files that are on its disk stay readable to the thief: change the passwords and keys among them."
+          : "Its files and its unsent work stay on its disk; see `A host that was removed` in kinfs-howto(7).");
+  fmt::print(
+      "Tokens that were created on it {}. See `kinfs token list`, and revoke any that its user should not keep.\n",
+      stolen.ends_tokens ? "have ended" : "stay valid");
+  if (!status.cluster.by_invitation) {
+    fmt::print("The configuration lists the hosts of this cluster, so {} still counts as a host that is down.\n", name);
+  } else if (stolen.is_theft) {
     fmt::print(
         "Each host withdraws its open invitations when it hears of this.{}\n",
         was_near
             ? fmt::format(" The other hosts replace the copies that {} had; `kinfs status` shows the progress.", name)
             : "");
-  } else {
-    fmt::print("The configuration lists the hosts of this cluster, so {} still counts as a host that is down.\n", name);
   }
-  for (const auto& host : stolen.let_in) {
+  // A server has invited all others.
+  for (const auto& host : stolen.is_theft || !was_near ? stolen.let_in : Status::Names()) {
     fmt::print("{0} joined by an invitation of {1}, and stays a member. To shut it out too: kinfs remove-host {0}\n",
                host, name);
   }
   (void)std::fflush(stdout);
   for (const auto& gap : gaps) complain(gap);
-  return gaps.empty() ? kExitDone : kExitAttention;
+  const auto is_gap = [](const Problem& one) {
+    return one.kind == Problem::Kind::kBanUnheard || one.kind == Problem::Kind::kBanUnenforced;
+  };
+  return !gaps.empty() && std::ranges::any_of(status.problems, is_gap) ? kExitAttention : kExitDone;
 }
 
 bool is_near_host(const Status& status, const std::string& host) {
@@ -80,7 +84,6 @@ bool is_near_host(const Status& status, const std::string& host) {
 
 /// Returns the shares in which the command is to shut the host out, each with what to call it there.
 Result<std::map<std::string, std::string>> shares_of_host(const ShutOutOptions& options, const OtherHosts& hosts) {
-  const bool is_theft = options.reason == ShutOutOptions::Reason::kStolen;
   std::map<std::string, std::string> out;
   std::set<std::string> machines;
   for (const auto& one : hosts.all) {
@@ -109,7 +112,8 @@ Result<std::map<std::string, std::string>> shares_of_host(const ShutOutOptions& 
                             printable(options.host), fmt::join(choices, " or ")));
   }
   for (const auto& one : hosts.all) {
-    if (is_theft && machines.size() == 1 && !one.machine.empty() && machines.contains(one.machine) && !one.is_shut_out)
+    if (options.is_theft && machines.size() == 1 && !one.machine.empty() && machines.contains(one.machine) &&
+        !one.is_stolen)
       out.try_emplace(one.share, one.id);
   }
   return out;
@@ -118,7 +122,7 @@ Result<std::map<std::string, std::string>> shares_of_host(const ShutOutOptions& 
 /// Names the shares in which that machine may still be a member. Returns whether there are any.
 bool tell_of_other_shares(const ShutOutOptions& options, const OtherHosts& hosts,
                           const std::map<std::string, std::string>& done) {
-  const auto* command = options.reason == ShutOutOptions::Reason::kStolen ? "leave --stolen" : "remove-host";
+  const auto* command = options.is_theft ? "remove-host --stolen" : "remove-host";
   const auto is_done = [&done](const HostInShare& one) {
     return done.contains(one.share) && (done.at(one.share) == one.name || done.at(one.share) == one.id);
   };
@@ -130,7 +134,7 @@ bool tell_of_other_shares(const ShutOutOptions& options, const OtherHosts& hosts
   for (const auto& one : hosts.all) {
     const bool is_same = !one.machine.empty() && machines.contains(one.machine);
     const bool may_be_same = one.name == options.host && (one.machine.empty() || machines.contains(""));
-    if (is_done(one) || one.is_shut_out || (!is_same && !may_be_same)) continue;
+    if (is_done(one) || (options.is_theft ? one.is_stolen : one.is_shut_out) || (!is_same && !may_be_same)) continue;
     complain(fmt::format("{0} is still in the share {1}. To shut it out there too, run: kinfs {2} {3} --share {1}",
                          is_same ? "the same machine" : "a host with that name, perhaps the same machine,", one.share,
                          command, pasteable(one.name)));
@@ -144,6 +148,61 @@ bool tell_of_other_shares(const ShutOutOptions& options, const OtherHosts& hosts
     has_any |= !done.contains(share);
   }
   return has_any;
+}
+
+/// Waits some seconds for the members in reach to confirm the ban, and for the change of members to begin.
+Result<std::pair<Status, Status::Stolen>> await_ban(Session& session, const std::string& host) {
+  constexpr std::int64_t kConfirmMs = 15'000;
+  Result<Status> status;
+  std::optional<Status::Stolen> stolen;
+  wait_until(kConfirmMs, [&] {
+    status = session.status();
+    stolen = status ? stolen_entry(*status, host) : std::nullopt;
+    if (!stolen) return true;
+    const auto is_it = [&stolen](const Status::Host& one) { return id_in_hex(id_of_host(one)) == stolen->id; };
+    const bool stays =
+        status->cluster.by_invitation && status->tasks.empty() && std::ranges::any_of(status->hosts, is_it);
+    return !stays && !may_confirm_soon(*status, *stolen);
+  });
+  if (!status) return pass(std::move(status));
+  if (!stolen) return fail(Errc::kInternal, "kinfsd does not list that host as shut out; run this again");
+  return std::pair(std::move(*status), std::move(*stolen));
+}
+
+int shut_out_of_share(const ShutOutOptions& options) {
+  using enum cluster::ChangeMemberRequest::Change;
+  const auto socket = socket_path_of(options.socket);
+  const auto& host = options.host;
+  auto session = Session::open(socket);
+  const auto before = session ? session->status() : tl::unexpected(session.error());
+  if (!before) return give_up(before.error());
+  // Afterwards the hosts forget in which local folders it had files. But a theft must not wait for this count.
+  auto loss = options.is_theft ? "" : loss_words(socket, host);
+  const auto banned = session->change_member({host, options.is_theft ? kBan : kRemove, options.force, 1, ""});
+  if (!banned) return give_up(banned.error());
+  // An earlier host of that name may be shut out too.
+  const auto member = std::ranges::find(before->hosts, host, &Status::Host::name);
+  const auto awaited = await_ban(*session, member != before->hosts.end() ? id_in_hex(id_of_host(*member)) : host);
+  if (!awaited) return give_up(awaited.error());
+  const auto& [status, stolen] = *awaited;
+  const bool was_near = is_near_host(*before, host);
+  const int code = report_ban(status, stolen, was_near);
+  if (options.is_theft) loss = loss_words(socket, stolen.name, /*is_gone=*/true);
+  if (!loss.empty()) complain(loss);
+  if (status.cluster.by_invitation && is_only_server(*before, host)) {
+    print_steps_to_new_server(*before);  // laptops own nothing, so no copies move until a new server joins
+  } else if (status.cluster.by_invitation && !options.is_theft && (was_near || code == kExitDone)) {
+    if (auto followed = follow_change(socket, false); !followed) return give_up(followed.error());
+    fmt::print("{} is no longer a member.\n", printable(stolen.name));
+    if (was_near) {
+      fmt::print(
+          "The other hosts have replaced its copies from their own{}.\n"
+          "Unsent changes and history that only it had are not among them.\n",
+          loss.empty() ? "" : ", as far as they had any");
+    }
+  }
+  tell_of_daily_backup(*before, host);
+  return code;
 }
 
 }  // namespace
@@ -160,43 +219,10 @@ int shut_out(const ShutOutOptions& options) {
     const InstanceScope scope(share);
     fmt::print("In the share {}:\n", share);
     (void)std::fflush(stdout);
-    code = std::max(code, shut_out_of_share({"", host, options.reason, options.force}));
+    code = std::max(code, shut_out_of_share({"", host, options.is_theft, options.force}));
   }
   const bool may_be_left = tell_of_other_shares(options, hosts, *shares);
-  return may_be_left && options.reason == ShutOutOptions::Reason::kStolen ? std::max<int>(code, kExitAttention) : code;
-}
-
-int shut_out_of_share(const ShutOutOptions& options) {
-  constexpr std::int64_t kConfirmMs = 15'000;
-  const auto socket = socket_path_of(options.socket);
-  const auto& host = options.host;
-  const bool is_theft = options.reason == ShutOutOptions::Reason::kStolen;
-  auto session = Session::open(socket);
-  if (!session) return give_up(session.error());
-  auto status = session->status();
-  if (!status) return give_up(status.error());
-  const auto before = *status;
-  if (!is_theft && !options.force && host != before.node.name && is_near_host(before, host)) {
-    return give_up({Errc::kRefused,
-                    fmt::format("{0} is a near host, and may have the only copy of some files. Run `kinfs leave` there "
-                                "first, which hands them over, and then this command; or add --force",
-                                printable(host))});
-  }
-  const auto banned = session->change_member({host, cluster::ChangeMemberRequest::Change::kBan, false, 1, ""});
-  if (!banned) return give_up(banned.error());
-  std::optional<Status::Stolen> stolen;
-  wait_until(kConfirmMs, [&] {
-    status = session->status();
-    stolen = status ? stolen_entry(*status, host) : std::nullopt;
-    return !stolen || !may_confirm_soon(*status, *stolen);
-  });
-  if (!status) return give_up(status.error());
-  if (!stolen) return give_up({Errc::kInternal, "kinfsd does not list that host as shut out; run this again"});
-  const int code = report_ban(*status, *stolen, is_theft, is_near_host(before, host));
-  if (const auto loss = loss_words(socket, stolen->name, /*is_gone=*/true); !loss.empty()) complain(loss);
-  if (before.cluster.by_invitation && is_only_server(before, host)) print_steps_to_new_server(before);
-  tell_of_daily_backup(before, host);
-  return code;
+  return may_be_left && options.is_theft ? std::max<int>(code, kExitAttention) : code;
 }
 
 }  // namespace kinfs::daemon
