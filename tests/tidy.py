@@ -84,7 +84,7 @@ CLI_FOLDERS = {
     "conflicts": "tree ignore", "history": "tree local", "import": "tree ignore local pins",
     "kv": "", "people": "kv", "export": "tree local import people", "setup": "people", "state": "", "lab": "setup",
     "help": "", "backup": "tree local history setup kv", "desktop": "tree conflicts setup",
-    "clone": "tree local people setup", "share": "tree people setup backup",
+    "clone": "tree local people setup", "share": "tree kv people setup backup",
 }
 
 # Parts of a folder -> the parts whose headers they may include. Between folders, the build holds the order.

@@ -40,6 +40,7 @@ target_sources(kinfs_cli PRIVATE backup/backup.cc backup/backup_files.cc backup/
                backup/restic.cc backup/same_disk.cc backup/shell_variables.cc)
 target_sources(kinfs_cli PRIVATE desktop/notices.cc desktop/notify.cc desktop/troubles.cc)
 target_sources(kinfs_cli PRIVATE people/people.cc people/register.cc people/who_is_who.cc share/group_folder.cc
+               share/share_owner.cc people/directory_service.cc
                share/share.cc backup/all_shares.cc setup/invite.cc common/other_shares.cc setup/other_hosts.cc)
 target_sources(kinfs_cli PRIVATE desktop/sleep_hook.cc backup/contents.cc backup/refill.cc backup/restore_shares.cc)
 target_link_libraries(kinfs_cli PUBLIC kinfs_daemon kinfs_control nlohmann_json::nlohmann_json)

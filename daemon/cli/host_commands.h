@@ -80,8 +80,15 @@ inline void add_new_host_options(CLI::App* c, SetUpOptions& o, bool has_others) 
   add_people_options(c, o.people, has_others);
 }
 
-inline void add_first_host_options(CLI::App* c, Words& w, CLI::Option* directory) {
+inline void add_first_host_options(CLI::App* c, Words& w, Run& run, CLI::Option* directory) {
   add_import(c, w, [&w] { w.init.host.importer = &w.importer, w.importing.is_first = true; })->needs(directory);
+  c->add_option("--owner", w.share.owner, "the login that gets the folder (default: the user of sudo)")
+      ->check(is_word)
+      ->excludes("--import", "--user");
+  c->callback([&w, &run] {
+    w.share.is_first_host = true;
+    run = [&w] { return set_up_share(w.init.host, w.share, [&w] { return init(w.init); }); };
+  });
   c->add_option("--copies", w.init.copies, "how many hosts keep each file (default: 3)")
       ->transform(whole_number(1, kMaxReplicas));
 }
@@ -99,8 +106,7 @@ inline void add_set_up(CLI::App& app, Words& w, Run& run) {
   };
   auto* i = app.add_subcommand("init", "create a cluster with this host as its first member");
   host(i, w.init.host, /*has_others=*/false);
-  add_first_host_options(i, w, i->get_option("--mount"));
-  i->callback([&] { run = [&] { return set_up_share(w.init.host, w.share, [&] { return init(w.init); }); }; });
+  add_first_host_options(i, w, run, i->get_option("--mount"));
   auto* v = app.add_subcommand("invite", "print an invitation code, with which one host can join");
   auto* folder = v->add_option("DIR", w.invite.path, "the folder of the share that the host is to get")->check(is_word);
   v->add_option("--valid", w.invite.valid, "how long the code is valid, as 30min, 1h30m, 2d or 1w (default: 1h)");
@@ -139,8 +145,8 @@ inline void add_shares(CLI::App& app, Words& w, Run& run) {
   create->add_option("--group", w.share.group, "let this group write together in it, and keep other users out")
       ->check(is_word);
   add_new_host_options(create, w.init.host, /*has_others=*/false);
-  add_first_host_options(create, w, directory);
-  create->callback([&] { run = [&] { return set_up_share(w.init.host, w.share, [&] { return init(w.init); }); }; });
+  add_first_host_options(create, w, run, directory);
+  create->get_option("--owner")->excludes("--group");
   auto* list = share->add_subcommand("list", "all shares of this machine");
   list->add_flag("--json", w.share.json, "one object a line: name, state, mounts, socket");
   list->callback([&] { run = [&] { return list_shares(w.share); }; });

@@ -61,6 +61,7 @@ class GatewayTest(unittest.TestCase):
         for host in cls.hosts.all:
             add_user(host, "anna", ANNA)
         cls.server.must("kinfs", "init", "--name", "server", "--mount", SHARED)
+        cls.server.must("chmod", "755", SHARED)
         cls.server.must("chown", "anna:", SHARED)
         code = cls.server.must("kinfs", "invite").strip()
         cls.desktop.must("kinfs", "join", code, "--name", "desktop", "--mount", SHARED)

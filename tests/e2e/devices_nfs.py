@@ -30,6 +30,7 @@ class Nfs(unittest.TestCase):
         machine = virtual_machine.VirtualMachine(hosts, packages=("nfs-kernel-server", "netbase"), drivers=MODULES)
         cls.host, cls.machine = hosts[1], cls.enterClassContext(machine)
         cls.host.must("kinfs", "init", "--mount", SHARED)
+        cls.host.must("chmod", "755", SHARED)
         cls.machine.must(f"kinfs join {cls.host.must('kinfs', 'invite').strip()} --name guest --mount {SHARED}")
         for name, path in (("exports", "/etc/exports"), ("nfs-sysctl.conf", "/etc/sysctl.conf")):
             cls.machine.must(f"printf %s {shlex.quote(example(name))} >{path}")

@@ -1,6 +1,8 @@
 """Tests what an import checks before it changes anything, whose the files are afterwards, and how --move goes on."""
+import contextlib
 import os
 import re
+import time
 import unittest
 
 import lab as e2e
@@ -158,6 +160,31 @@ class Owners(Moving):
         wait_until(lambda: os.stat(self.on(server, "new"))[4:6] == (1000, 1000), 10, "the new file's owner")
 
 
+class Mirrors(Moving):
+    def test_the_folder_is_whole_or_absent(self):
+        files = {".stfolder/marker": "", "busy": "", **{f"{number}": "text" for number in range(300)}}
+        names = {name.split("/")[0] for name in files}
+
+        def run_beside_mirror(host, command):
+            """Returns the exit code, and the sizes of all listings. An empty mount point is there for an instant."""
+            sizes = set()
+            with Running([*host.enter, *command]) as running:
+                while running.process.poll() is None:
+                    with contextlib.suppress(OSError):
+                        sizes.add(len(os.listdir(host.path(SHARED))))
+                    time.sleep(0.01)  # tidy: allow sleep, between two looks of the mirror
+                return running.end(), sizes - {0}
+        for host in (self.server, self.laptop):
+            fill(host.path(SHARED), files)
+        with open(self.on(self.server, "busy"), "ab"):
+            self.assertEqual(run_beside_mirror(self.server, (*INIT, "--yes")), (ATTENTION, {len(names)}))
+        self.assertFalse(os.path.exists(self.server.path(SHARED)))
+        self.assertLessEqual(run_beside_mirror(self.server, (*INIT, "--yes"))[1], {len(names)})
+        self.assertEqual(run_beside_mirror(self.laptop, self.joining("--roaming", "--yes")), (DONE, {len(names)}))
+        for host in (self.server, self.laptop):
+            self.assertEqual(set(os.listdir(host.path(SHARED))), names)
+
+
 class Resuming(Moving):
     def test_changes_in_the_mount_stay(self):
         for host in (self.server, self.laptop):
@@ -166,6 +193,7 @@ class Resuming(Moving):
             fill(host.path(top), dict.fromkeys({"busy", "closed", *changed}, "old"))
             with open(host.path(top + "/busy"), "ab"):
                 self.says(host.run(*command), ATTENTION, "open for writing")
+            self.mount_by_hand(host)
             host.must("sh", "-ec", f"cd {top}; echo new >edited; rm -r removed folder; mv moved elsewhere; "
                                    f"chmod 600 closed; chmod 700 .; cd /; kinfs umount {SHARED}")
             self.says(host.run(*command), DONE, "and left so (4)", "shared.kinfs-outdated-1")
@@ -179,6 +207,7 @@ class Resuming(Moving):
         host.must("sh", "-ec", f"cd {SHARED}; setfattr -n user.a bare other")
         with open(self.on(host, "busy"), "ab"):
             self.says(host.run(*INIT), ATTENTION)
+        self.mount_by_hand(host)
         change = "setfacl -m u:7:- acl; setfattr -x user.a bare; setfattr -n user.b folder"
         host.must("sh", "-ec", f"cd {ASIDE}; {change}; setfattr -x user.a {SHARED}/other")
         for command in (INIT, again):
@@ -192,8 +221,7 @@ class Resuming(Moving):
         fill(host.path(SHARED), {"busy": "", "copied": ""})
         with open(self.on(host, "busy"), "ab"):
             self.says(host.run(*INIT), ATTENTION)
-        host.must("sh", "-ec", f"kinfs umount {SHARED}; kinfs volume create other --files; "
-                               f"kinfs mount --import other {SHARED}")
+        host.must("sh", "-ec", f"kinfs volume create other --files; kinfs mount --import other {SHARED}")
         self.assertEqual(names_in(host.path(SHARED)), {"busy", "copied"})
 
     def test_a_move_keeps_links_siblings_and_local_folders(self):
@@ -230,11 +258,11 @@ class Resuming(Moving):
         self.assertEqual(read(self.on(laptop, "photos.kinfs-local/busy")), b"late")
 
     def test_an_original_stays_if_it_or_its_copy_changes(self):
-        host = self.server
+        host, beside = self.server, self.server.path(SHARED + ".kinfs-plan/mount")
         fill(host.path(SHARED), {"a": "#old", "b": "b", "c": "c", **{f"files/{number}": "" for number in range(1000)}})
         with Running([*host.enter, *INIT]) as running:
-            wait_until(lambda: os.path.exists(host.path(ASIDE)) and read(self.on(host, "c")), 30, "the copies")
-            os.remove(self.on(host, "b"))
+            wait_until(lambda: os.path.exists(host.path(ASIDE)) and read(beside + "/c"), 30, "the copies")
+            os.remove(beside + "/b")
             times = os.stat(original := host.path(ASIDE + "/a"))
             write(original, "#new")
             os.utime(original, ns=(times.st_atime_ns, times.st_mtime_ns))

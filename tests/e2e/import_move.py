@@ -23,6 +23,7 @@ FILES_MIB, SEED = e2e.number_of("--files-mib", MIB), e2e.number_of("--seed", 1)
 EXT4_IOC_SHUTDOWN, NO_LOG_FLUSH = 0x8004587D, 2
 IMAGE, DISK = "/srv/image", "/srv/disk"
 TOP, ASIDE = DISK + "/shared", DISK + "/shared.kinfs-import"
+BESIDE = TOP + ".kinfs-plan/mount"
 COMMAND = ("init", "--mount", TOP, "--data-dir", DISK + "/data", "--import", "--yes")
 PROGRAMS = ("kinfs", "mount.kinfs", "kinfsd")
 
@@ -61,7 +62,7 @@ class FullDisk(joining.Joining):
         fcntl.ioctl(disk, EXT4_IOC_SHUTDOWN, struct.pack("I", NO_LOG_FLUSH))
         os.close(disk)
         host.kill(*PROGRAMS)
-        host.run("umount", "-l", TOP)
+        host.run("umount", "-l", TOP, BESIDE)
         wait_until(lambda: host.run("umount", DISK).returncode == 0, 10, "the disk is free")
         host.must("sh", "-ec", f"rm -rf /run/kinfs/*; mount -o loop,noinit_itable {IMAGE} {DISK}")
 
@@ -72,14 +73,12 @@ class FullDisk(joining.Joining):
             running = subprocess.Popen([*host.enter, "sh", "-c", '"$@"; exit', "-", e2e.program("kinfs"), *COMMAND,
                                         "--move"], stdin=subprocess.DEVNULL, stdout=out, stderr=out)
         wait_until(lambda: running.poll() is not None or (os.path.exists(host.path(ASIDE)) and
-                   os.path.exists(host.path(f"{TOP}/{after}"))), 60 + MIB // 10, lambda: read(log))
+                   os.path.exists(host.path(f"{BESIDE}/{after}"))), 60 + MIB // 10, lambda: read(log))
         self.assertIsNone(running.poll(), read(log).decode())
         if fault == "power":
             self.cut_power()
         else:
             host.kill(*fault)
-            if "mount.kinfs" in fault:
-                host.must("umount", "-l", TOP)
         running.wait()
 
     def test_each_file_is_whole_afterwards(self):

@@ -48,6 +48,10 @@ def sent_by(host):
 
 
 class Moving(howto.Reader):
+    def mount_by_hand(self, host):
+        """Does what an import that has stopped proposes."""
+        host.must("sh", "-ec", f"mkdir {SHARED}; kinfs mount --keep home {SHARED}")
+
     def joining(self, *options):
         return ["kinfs", "join", self.invite(self.server), "--mount", SHARED, "--import", *options]
 
@@ -263,6 +267,7 @@ class Importing(Moving):
             write(self.on(laptop, ".env"), "secret")
             running.type("y\n")
             self.assertEqual(running.end(), ATTENTION)
+        self.mount_by_hand(laptop)
         self.assertNotIn(".env", os.listdir(laptop.path(SHARED)))
         self.says(laptop.run(*command, "--share-ignored"), ATTENTION, "folder is more private")
         self.assertEqual(os.listxattr(self.on(laptop, "folder/equal")), [])
@@ -282,6 +287,7 @@ class Importing(Moving):
             for name in secrets:
                 busy.enter_context(open(self.on(server, name), "ab"))
             self.says(server.run(*command, "--share-ignored"), ATTENTION)
+        self.mount_by_hand(server)
         server.must("sh", "-ec", f"cd {SHARED}; chmod 755 mode group; setfacl -b acl")
         with open(server.path(ASIDE + "/.env"), "ab"):
             self.says(server.run(*command, "--share-ignored"), ATTENTION,

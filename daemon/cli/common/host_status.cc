@@ -104,6 +104,7 @@ UserMounts mounts_beside_fstab(const std::string& socket) {
   std::erase_if(out, [&](const auto& one) {
     const auto& mount = one.second;
     if (mount.is_own) return false;
+    if (::access((one.first + kImportSuffix).c_str(), F_OK) == 0) return false;
     return !mount.is_wanted || fstab_decides(socket, mount.volume, one.first) ||
            (!fs::mounted_at(one.first) && mounted_volumes(socket).contains(mount.volume));
   });
@@ -329,7 +330,7 @@ std::string withheld_words(const Status& status) {
     names += (i == 0 ? ": " : ", ") + pasteable(paths[i]);
   if (paths.size() > kMostNamed) names += " and more";
   return fmt::format(
-      "changes that came from a removed or stolen host stay on this host alone ({} in all){}. Other hosts do not show "
+      "changes that came from a stolen host stay on this host alone ({} in all){}. Other hosts do not show "
       "a folder "
       "that it made. Your own changes all stay here too if it has changed a folder that some user cannot read. `kinfs "
       "accept -n --all` "

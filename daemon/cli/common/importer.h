@@ -32,8 +32,9 @@ class Importer {
   virtual Result<void> confirm(const std::string& directory, const std::string& data_dir, Start start) = 0;
   /// Compares with the cluster's files, and asks about the plan. Changes no file. Returns an exit code.
   virtual int agree(Target& target) = 0;
-  /// Moves the files, which are set aside by now, into the mount. Prints the outcome; returns an exit code.
-  virtual int run() = 0;
+  /// Moves the files, which are set aside by now, into the mount at `place`. Prints the outcome; returns an exit
+  /// code.
+  virtual int run(const std::string& place) = 0;
 };
 
 }  // namespace kinfs::daemon

@@ -108,7 +108,8 @@ std::map<std::string, UserMount> user_mounts(const std::string& socket) {
   for (const auto& link : paths_beginning(prefix)) {
     std::error_code error;
     const auto directory = std::filesystem::read_symlink(link, error).string();
-    if (!fs::mounted_at(directory) && !std::filesystem::is_directory(directory, error)) continue;
+    const bool is_there = fs::mounted_at(directory) || std::filesystem::is_directory(directory, error);
+    if (!is_there && !path_exists(directory + kImportSuffix)) continue;
     const auto last = read_small(link + kLastMountSuffix);
     out[directory] = {.volume = link.substr(prefix.size()),
                       .is_own = is_own,

@@ -566,10 +566,10 @@ Result<void> FolderImport::remove_top() {
 }
 
 int FolderImport::run() {
-  const auto status = status_at(socket_of_mount(to_.path(), ""));
+  const auto status = status_at(socket_of_mount(job_.place, ""));
   data_dir_ = status ? status->disk.path : "";
   if (!status && source_ == Source::kFolder) return give_up(status.error());
-  if (status) store_ = ImportRecord::store_of(*status, volume_at(to_.path()));
+  if (status) store_ = ImportRecord::store_of(*status, volume_at(job_.place));
   for (const auto& [folder, file] : local_.files) {
     for (const auto& line : file.lines)
       ignore_files_.insert(line.source.substr(0, line.source.find(':', folder.size())));
@@ -614,7 +614,7 @@ int import_early_files(const std::string& originals, const std::string& mount) {
   const auto to = OpenPath::folder(mount);
   if (!from || !to) return give_up((from ? to : from).error());
   const IgnoredFiles none;
-  return FolderImport(*from, *to, FolderImport::Source::kEarlyFiles, {none}).run();
+  return FolderImport(*from, *to, FolderImport::Source::kEarlyFiles, {none, mount}).run();
 }
 
 }  // namespace kinfs::daemon

@@ -33,6 +33,7 @@ namespace kinfs::daemon {
 
 struct ImportJob {
   const IgnoredFiles& local;         // its patterns are set on the way
+  std::string place;                 // where the volume is mounted for now
   const ImportPlan* plan = nullptr;  // null if the mount has no files but those of this import
   bool moves = false;
   /// Is called with the path of each file, before its turn.

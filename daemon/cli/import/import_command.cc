@@ -226,10 +226,10 @@ int ImportCommand::agree(Target& target) {
   return seed_ ? agree_on_plan(target) : kExitDone;
 }
 
-int ImportCommand::run() {
+int ImportCommand::run(const std::string& place) {
   record_ = {};
   const auto from = open_originals(directory_ + kImportSuffix);
-  const auto to = OpenPath::folder(directory_);
+  const auto to = OpenPath::folder(place, directory_);
   if (!from || !to) return give_up((from ? to : from).error());
   const auto stop = [&](int code) {
     complain("the files that are not in the mount yet are in " + printable(from->path()));
@@ -237,14 +237,14 @@ int ImportCommand::run() {
   };
   // The call to the mount also proves that there is one.
   auto ready = description_of(*to).map([](const auto&) {});
-  if (ready && seed_ && seed_->roams()) ready = offer_evictions(ignore_files_, *to, asks());
+  if (ready && seed_ && seed_->roams()) ready = offer_evictions(ignore_files_, *to, place, asks());
   if (!ready) return stop(give_up(ready.error()));
   if (!plan_) local_.print_patterns();
   if (!options_.shares_ignored && !std::ranges::includes(listed_, paths_of(find_ignored(*from, listed_by_)))) {
     complain("the folder has got more ignored files meanwhile; the next run lists them");
     return stop(kExitAttention);
   }
-  ImportJob job{plan_ ? plan_->local : local_, plan_ ? &*plan_ : nullptr, options_.moves};
+  ImportJob job{plan_ ? plan_->local : local_, place, plan_ ? &*plan_ : nullptr, options_.moves};
   if (seed_) job.prepare = [&](const std::string& path) { seed_->seed(*from, path); };
   const int code = import_folder(*from, *to, job);
   if (code == kExitDone && seed_) seed_->finish();

@@ -27,7 +27,7 @@ class ImportCommand : public Importer {
   bool is_dry_run() const override { return options_.is_dry_run; }
   Result<void> confirm(const std::string& directory, const std::string& data_dir, Start start) override;
   int agree(Target& target) override;
-  int run() override;
+  int run(const std::string& place) override;
 
  private:
   bool asks() const;

@@ -48,9 +48,9 @@ bool find_unwanted(const IgnoreFiles& files, const OpenPath& folder, const std::
 
 }  // namespace
 
-Result<void> offer_evictions(const IgnoreFiles& files, const OpenPath& mount, bool asks) {
+Result<void> offer_evictions(const IgnoreFiles& files, const OpenPath& mount, const std::string& place, bool asks) {
   if (std::ranges::none_of(files, [](const auto& one) { return one.second.is_of_syncthing; })) return {};
-  const auto status = Session::through_mount(mount.path()).status();
+  const auto status = Session::through_mount(place).status();
   if (!status) return {};
   std::vector<std::string> folders;
   find_unwanted(files, mount, "", folders);
@@ -64,7 +64,7 @@ Result<void> offer_evictions(const IgnoreFiles& files, const OpenPath& mount, bo
     const auto path = mount.path_of(folder.substr(0, folder.size() - 1));
     if (!evicts) {
       fmt::print("To evict it later: kinfs evict {}\n", pasteable(path));
-    } else if (auto done = set_eviction(path); !done) {
+    } else if (auto done = set_eviction(place + path.substr(mount.path().size())); !done) {
       return pass(std::move(done));
     }
   }

@@ -10,6 +10,6 @@ using IgnoreFiles = decltype(IgnoredFiles::files);
 
 /// Call it when the host has the cluster's names. Unless it `asks`, it only prints the commands: evicting leaves fewer
 /// copies, to which no script of an earlier release has agreed. Fails if a folder that the user chose is not evicted.
-Result<void> offer_evictions(const IgnoreFiles& files, const OpenPath& mount, bool asks);
+Result<void> offer_evictions(const IgnoreFiles& files, const OpenPath& mount, const std::string& place, bool asks);
 
 }  // namespace kinfs::daemon

@@ -251,7 +251,9 @@ Result<void> ImportPlanner::compare_folder(const OpenPath& from, const OpenPath*
 bool is_untouched(const OpenPath& top) {
   const auto st = top.status();
   const auto names = top.names();
-  return st && names && names->empty() && (st->st_mode & ALLPERMS) == 0755 && st->st_uid == ::geteuid();
+  if (!st || !names || !names->empty()) return false;
+  const auto mode = st->st_mode & ALLPERMS;
+  return (mode == 0755 || mode == S_IRWXU) && st->st_uid == ::geteuid();
 }
 
 ChangeStamp change_stamp_of(const FileStatus& st) { return {st.st_ino, st.st_ctim.tv_sec, st.st_ctim.tv_nsec}; }

@@ -3,10 +3,13 @@
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 #include <grp.h>
+#include <pwd.h>
 #include <sys/stat.h>
+#include <sys/xattr.h>
 #include <unistd.h>
 
 #include <algorithm>
+#include <climits>
 
 #include "daemon/cli/common/conflict_search.h"
 #include "daemon/cli/common/host_status.h"
@@ -14,9 +17,11 @@
 #include "daemon/cli/common/mounts.h"
 #include "daemon/cli/common/terminal.h"
 #include "daemon/cli/common/user_mounts.h"
+#include "daemon/cli/people/directory_service.h"
 #include "daemon/cli/people/register.h"
 #include "daemon/cli/people/who_is_who.h"
 #include "fs/format/tops.h"
+#include "fs/format/xattrs.h"
 #include "fs/mount/kept_ids.h"
 
 namespace kinfs::daemon {
@@ -117,6 +122,7 @@ Result<std::optional<fs::People>> people_of_guest(Session& session, const std::s
   people.bound = known->bound;
   add_aliases_of_other_shares(who, people);
   if (auto added = add_aliases(options, who, status->node.name, people); !added) return pass(std::move(added));
+  if (auto good = check_directory_service(*known, who, people); !good) return pass(std::move(good));
   const bool asks = ::isatty(STDIN_FILENO) != 0 && ::isatty(STDERR_FILENO) != 0;
   (void)std::fflush(stdout);
   for (const auto& [here, there] : asks ? who.unclear(people) : std::map<std::string, std::string>()) {
@@ -161,6 +167,36 @@ int tell_of_pairs_left(const std::string& socket) {
       "out of /etc/fstab if it is there. Then run `kinfs umount DIR` and `{} mount --keep VOLUME DIR`",
       kinfs_command(socket)));
   return kExitAttention;
+}
+
+/// An ACL is somebody's own choice, so it counts as letting each user in.
+bool may_enter(const std::string& login, const std::string& directory, const struct stat& top) {
+  const auto* user = ::getpwnam(login.c_str());
+  if (user == nullptr || user->pw_uid == top.st_uid || ::getxattr(directory.c_str(), fs::kAccessAcl, nullptr, 0) > 0)
+    return true;
+  std::vector<gid_t> groups(NGROUPS_MAX);
+  int count = NGROUPS_MAX;
+  ::getgrouplist(login.c_str(), user->pw_gid, groups.data(), &count);
+  groups.resize(count);
+  return (top.st_mode & (std::ranges::count(groups, top.st_gid) != 0 ? S_IXGRP : S_IXOTH)) != 0;
+}
+
+/// The user of sudo is to work in the folder; without one, any of `logins`.
+void tell_if_closed(const std::string& directory, const struct stat& top, const std::string& owner,
+                    std::vector<std::string> logins) {
+  if (const auto user = variable_or("SUDO_USER"); ::geteuid() == 0 && !user.empty() && user != "root") logins = {user};
+  if (logins.empty() || std::ranges::any_of(logins, [&](const auto& one) { return may_enter(one, directory, top); }))
+    return;
+  const auto login = pasteable(logins.size() == 1 ? logins.front() : "USER");
+  fmt::print("{} cannot enter {}, which belongs to {}.\n", printable(fmt::format("{}", fmt::join(logins, ", "))),
+             printable(directory),
+             top.st_uid == 0 ? "root"
+             : owner.empty() ? "another user"
+                             : printable(owner));
+  if (!owner.empty())
+    fmt::print("  If that is the same person, run: kinfs people --same-person {}:{}\n", pasteable(owner), login);
+  fmt::print("  To give the folder to that login on all hosts, run as root: chown {}: {}\n", login,
+             pasteable(directory));
 }
 
 int switch_to_numbers(Session& session, const std::string& socket) {
@@ -262,7 +298,7 @@ void tell_of_own_accounts(const std::string& socket) {
   if (session && people) register_or_complain(*session, socket, *people);
 }
 
-void tell_of_missing_accounts(const std::string& socket, const std::string& directory) {
+void tell_of_missing_accounts(const std::string& socket, const std::string& directory, bool is_first) {
   struct stat top {};
   auto session = Session::open(socket);
   const auto known = session.and_then(read_register);
@@ -275,7 +311,11 @@ void tell_of_missing_accounts(const std::string& socket, const std::string& dire
   const auto* group = ::getgrgid(top.st_gid);
   const bool has_members =
       group != nullptr && (*group->gr_mem != nullptr || std::ranges::count(logins, group->gr_name) != 0);
-  if (name.empty() || (top.st_mode & S_IWGRP) == 0 || has_members || known->bound.users.contains(name)) return;
+  if (name.empty() || (top.st_mode & S_IWGRP) == 0 || has_members || known->bound.users.contains(name)) {
+    if (!is_first)
+      tell_if_closed(directory, top, who.name_of(ids->users().stored(top.st_uid), /*is_group=*/false), logins);
+    return;
+  }
   fmt::print(
       "the group {0} writes in {1}, and nobody here is in it. As root, run:{2}\n  adduser {3} {0}\nthen log in again\n",
       pasteable(name), printable(directory), group == nullptr ? "\n  addgroup " + pasteable(name) : "",

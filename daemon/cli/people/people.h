@@ -25,14 +25,16 @@ Result<void> add_private_groups(const std::string& socket, bool is_first, std::v
 
 /// Call it on a new host before its first mount; it may be repeated. Binds the accounts of a host that `is_first`.
 /// On another one, prints who is who, and asks on a terminal where that is unclear. Fails with kInvalid for a name that
-/// no other host has, and with kUnavailable if the bound accounts cannot be read.
+/// no other host has, with kRefused as check_directory_service() does, and with kUnavailable if the bound accounts
+/// cannot be read.
 Result<void> set_up_people(const std::string& socket, const PeopleOptions& options, bool is_first);
 /// Call it before an invitation. It tells of this host's accounts, and binds them if it goes by numbers.
 Result<void> bind_for_guest(Session& session, const std::string& socket);
 /// Tells the other hosts who is who on this one, or complains.
 void tell_of_own_accounts(const std::string& socket);
-/// Says what people here lack to use the mounted folder, such as its group.
-void tell_of_missing_accounts(const std::string& socket, const std::string& directory);
+/// Says what people here lack to use the mounted folder, such as its group. Unless the host `is_first`, it also
+/// says if they cannot enter it.
+void tell_of_missing_accounts(const std::string& socket, const std::string& directory, bool is_first);
 
 /// kinfs people. Returns the exit code.
 int people(const std::string& socket_option, const PeopleOptions& options);

@@ -9,6 +9,7 @@
 #include "daemon/cli/common/instances.h"
 #include "daemon/cli/common/process.h"
 #include "daemon/cli/kv/writes.h"
+#include "daemon/cli/people/directory_service.h"
 #include "fs/format/fields.h"
 #include "storage/base/user_paths.h"
 #include "storage/base/whole_file.h"
@@ -120,6 +121,7 @@ Result<void> register_host(Session& session, const std::string& socket, const st
   const auto local = fs::Accounts::of_this_machine();
   for (const auto& [name, number] : local.users) own.users.push_back(known.name_in_cluster(name));
   for (const auto& [name, number] : local.groups) own.groups.push_back(known.name_in_cluster(name));
+  own.has_directory_service = has_directory_service();
   return put_people_row(session, status->node.id, fs::pack(own));
 }
 

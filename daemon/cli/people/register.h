@@ -21,7 +21,11 @@ struct HostPeople {
   bool goes_by_names = false;
   std::string people;                      // People::text(), for an export
   std::vector<std::string> users, groups;  // that it had then, by their names in the cluster
-  static auto fields(auto& v) { return std::tie(v.host, v.machine, v.goes_by_names, v.people, v.users, v.groups); }
+  bool has_directory_service = false;      // whose accounts are not among these
+  static constexpr std::size_t kFirstFields = 6;
+  static auto fields(auto& v) {
+    return std::tie(v.host, v.machine, v.goes_by_names, v.people, v.users, v.groups, v.has_directory_service);
+  }
 };
 /// Returns nullopt if the row has no readable version.
 std::optional<HostPeople> host_people_in(const Row& row);

@@ -24,6 +24,8 @@ class WhoIsWho {
   std::string name_of(std::uint32_t stored, bool is_group) const;
   /// Returns words such as "anna on server".
   std::string with_hosts(const std::string& user) const;
+  /// Returns those of logins() that no other host has, and of which nobody has said who they are.
+  std::vector<std::string> new_logins(const fs::People& people) const;
   /// Returns the logins that are new to the share, each with the person who has its number there, and has no login
   /// here. The two may be one person.
   std::map<std::string, std::string> unclear(const fs::People& people) const;
@@ -39,8 +41,6 @@ class WhoIsWho {
  private:
   /// Returns the people of other hosts who have no login here.
   std::set<std::string> people_elsewhere(const fs::People& people) const;
-  /// Returns those of logins() that no other host has, and of which nobody has said who they are.
-  std::vector<std::string> new_logins(const fs::People& people) const;
   std::uint32_t number_of(const std::string& name, bool is_group) const;
   /// Returns the name of a local number, or else the number.
   std::string local_words(std::uint32_t number, bool is_group) const;

@@ -10,6 +10,8 @@
 #include <csignal>
 
 #include "daemon/base/config.h"
+#include "daemon/cli/common/conflict_search.h"
+#include "daemon/cli/common/host_status.h"
 #include "daemon/cli/common/mounts.h"
 #include "daemon/cli/common/session.h"
 #include "daemon/cli/common/user_mounts.h"
@@ -73,9 +75,12 @@ Result<std::string> PlanMount::start(const Importer::Target& target) {
     return file_error("cannot make", folder_, errno);
   auto options = fs::id_options_in(target.options);
   options.push_back("socket=" + target.socket);
+  const auto status = status_at(target.socket);
+  if (!status) return tl::unexpected(status.error());
+  options.push_back("host=" + status->node.name);
   auto code = run_program({*helper, target.volume, path_, "-o", fmt::format("{}", fmt::join(options, ","))}, kStartMs);
   if (!code) return pass(std::move(code));
-  if (*code != kExitDone) return fail(Errc::kRefused, "cannot mount the volume to compare with it");
+  if (*code != kExitDone) return fail(Errc::kRefused, "cannot mount the volume beside the folder");
   // A daemon that has just started may refuse reads for a moment.
   wait_until(kStartMs / 4, [this] {
     return mount_answers(path_, kStartMs) || (::access(path_.c_str(), R_OK) != 0 && errno == EACCES);
@@ -111,8 +116,27 @@ int begin_import(Importer& importer, const std::string& directory, Importer::Tar
   if (::unlink(record.c_str()) != 0 && errno != ENOENT)
     return give_up(file_error("cannot remove", record, errno).value());
   if (const auto moved = rename_synced(directory, originals); !moved) return give_up(moved.error());
-  complain(fmt::format("your files stay in {} until their copies are verified", printable(originals)));
+  complain(fmt::format("your files stay in {} until their copies are verified; then {} is back", printable(originals),
+                       printable(directory)));
   return kExitDone;
+}
+
+int run_import(Importer& importer, const std::string& directory, const Importer::Target& target) {
+  if (target.is_mounted) return importer.run(directory);
+  ::rmdir(directory.c_str());  // the mount point of an earlier run
+  // The status then tells of an import that has stopped.
+  (void)remember_user_mount(target.socket, target.volume, directory, fmt::format("{}", fmt::join(target.options, ",")),
+                            /*is_lasting=*/false);
+  PlanMount mount(directory);
+  const auto place = mount.start(target);
+  const int code = place ? importer.run(*place) : give_up(place.error());
+  if (code == kExitDone) return code;
+  complain(
+      fmt::format("{0} is absent until the import is complete. To work in it meanwhile, stop each program that mirrors "
+                  "it, and run: "
+                  "mkdir {0}; {1} mount --keep {2} {0}",
+                  pasteable(directory), kinfs_command(target.socket), pasteable(target.volume)));
+  return code;
 }
 
 int end_dry_run() {

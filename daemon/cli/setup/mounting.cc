@@ -301,15 +301,12 @@ int mount_and_import(MountOptions options, Importer& importer) {
   options.options = target.options;
   if (importer.is_dry_run()) return code;
   options.is_setup = true;
-  if (code == kExitDone && !is_mounted) {
-    const auto made = make_folders(directory, 0755);
-    code = made ? mount(options) : give_up(made.error());
-  }
-  if (code == kExitDone) {
-    wait_until(kFirstListingMs, [&] { return mount_answers(directory, kFirstListingMs); });
-    code = importer.run();
-  }
+  if (code == kExitDone) code = run_import(importer, directory, target);
   if (code != kExitDone) complain("the import is not finished; correct that, then run the same command again");
+  if (code != kExitDone || is_mounted) return code;
+  const auto made = make_folders(directory, 0755);
+  code = made ? mount(options) : give_up(made.error());
+  if (code == kExitDone) wait_until(kFirstListingMs, [&] { return mount_answers(directory, kFirstListingMs); });
   return code;
 }
 

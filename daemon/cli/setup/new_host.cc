@@ -220,7 +220,12 @@ Result<void> NewHost::confirm_import() const {
                                                      : kMember);
 }
 
-int NewHost::agree_on_import() {
+/// An earlier run may have stopped after the import, before it made the mount point.
+bool NewHost::has_import_left() const {
+  return options_.importer && (!is_resumed_ || is_importing() || (!is_mounted() && path_exists(options_.mount)));
+}
+
+int NewHost::import_files() {
   if (!has_import_left()) return kExitDone;
   Importer::Target target{absolute_path(config_.socket), "home", options_.id_options, is_resumed_ && is_mounted()};
   const int code = begin_import(*options_.importer, options_.mount, target);
@@ -230,16 +235,16 @@ int NewHost::agree_on_import() {
         "this host is a member, and receives the cluster's files; to go back, run `{0} leave`, then `{0} reset`",
         of_instance("kinfs", " --share ")));
   }
-  return code;
+  return code == kExitDone && !is_dry_run() ? run_import(*options_.importer, options_.mount, target) : code;
 }
 
 int NewHost::finish_dry_run() {
-  return is_resumed_ && has_import_left() && daemon_answers() ? agree_on_import() : end_dry_run();
+  return is_resumed_ && has_import_left() && daemon_answers() ? import_files() : end_dry_run();
 }
 
 Result<void> NewHost::check_start(const Config& config) const {
   if (!is_resumed_ ? !options_.mount.empty() : !is_mounted()) {
-    const bool imports = options_.importer && !(is_resumed_ && is_importing());
+    const bool imports = has_import_left() && !(is_resumed_ && is_importing());
     // The top of the volume may get the owner and the mode of this folder.
     if (imports && !is_dry_run()) (void)kinfs::fs::open_mount_points(absolute_path(config.socket), options_.mount);
     if (auto good = imports ? check_import(options_.mount, originals(), config.data_dir) : Result<void>(); !good)
@@ -400,11 +405,10 @@ int NewHost::finish() {
     return give_up(met.error());
   if (auto added = add_private_groups(socket, config_.members.empty(), &options_.id_options); !added)
     return give_up(added.error());
-  if (const auto code = agree_on_import(); code != kExitDone) return code;
-  if (const auto code = mount(); code != kExitDone) {
-    if (is_importing()) complain("the files that are not imported yet are in " + printable(originals()));
-    return code;
-  }
+  if (auto done = is_new && options_.first_step ? options_.first_step(socket) : Result<void>(); !done)
+    return give_up(done.error());
+  if (const auto code = import_files(); code != kExitDone) return code;
+  if (const auto code = mount(); code != kExitDone) return code;
   // A host that has just joined may refuse reads for a moment.
   if (!options_.mount.empty()) wait_until(kFirstReadMs, [&] { return mount_answers(options_.mount, kFirstReadMs); });
   say_how_it_comes_back();
@@ -413,11 +417,9 @@ int NewHost::finish() {
     complain(fmt::format("the files in {} are not all imported; run this again with --import", printable(originals())));
     return kExitAttention;
   }
-  const auto code = is_importing() ? options_.importer->run() : kExitDone;
-  if (code != kExitDone) return code;
   if (auto done = is_new && options_.last_step ? options_.last_step() : Result<void>(); !done)
     return give_up(done.error());
-  if (is_new && !options_.mount.empty()) tell_of_missing_accounts(socket, options_.mount);
+  if (is_new && !options_.mount.empty()) tell_of_missing_accounts(socket, options_.mount, config_.members.empty());
   ::unlink(launcher_.unfinished_mark().c_str());
   return kExitDone;
 }

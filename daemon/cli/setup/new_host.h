@@ -31,6 +31,8 @@ struct SetUpOptions {
   Importer* importer = nullptr;              // if it is set, `mount` may have files
   bool evicts = false;                       // all volumes, on a host that joins and roams
   PeopleOptions people = {};
+  /// Comes before the first mount of a new host, and gets the socket. If it fails, the same command repeats it.
+  std::function<Result<void>(const std::string&)> first_step = {};
   /// Comes after the mount and the import of a new host. If it fails, the same command repeats it.
   std::function<Result<void>()> last_step = {};
 };
@@ -97,8 +99,9 @@ class NewHost {
   Result<void> is_free() const;
   Result<void> check_start(const Config& config) const;
   Result<void> confirm_import() const;
-  bool has_import_left() const { return options_.importer && (!is_resumed_ || !is_mounted() || is_importing()); }
-  int agree_on_import();
+  bool has_import_left() const;
+  /// Unless it is a dry run, it also imports.
+  int import_files();
   int mount() const;
   /// Tells the user what to do on a host that belongs to a cluster.
   std::string belongs_already() const;

@@ -14,6 +14,7 @@
 #include "daemon/cli/setup/reset.h"
 #include "daemon/cli/setup/umount.h"
 #include "daemon/cli/share/group_folder.h"
+#include "daemon/cli/share/share_owner.h"
 #include "storage/base/user_paths.h"
 
 namespace kinfs::daemon {
@@ -46,12 +47,25 @@ int set_up_share(SetUpOptions& host, const ShareOptions& options, const std::fun
   const auto group = options.group.empty() ? Result<gid_t>() : group_for_share(options.group);
   if (!group) return wrong_usage(group.error().text);
   const auto directory = absolute_path(host.mount);  // an import may rename the working directory
+  if (const auto known = options.owner.empty() ? Result<void>() : check_login(options.owner); !known)
+    return wrong_usage(known.error().text);
+  // An imported folder keeps its rights.
+  if (options.is_first_host && host.importer == nullptr) {
+    host.first_step = [&](const std::string& socket) {
+      return close_new_share({.socket = socket,
+                              .directory = host.mount.empty() ? "" : directory,
+                              .id_options = host.id_options,
+                              .owner = options.owner,
+                              .is_for_group = !options.group.empty()});
+    };
+  }
   bool is_new = false;
   host.last_step = [&] {
     is_new = true;
     return options.group.empty() ? Result<void>() : give_to_group(directory, *group);
   };
   const int code = set_up();
+  host.first_step = {};
   host.last_step = {};
   return is_new && code <= kExitAttention && host.config.empty() ? std::max(code, extend_daily_backup()) : code;
 }
@@ -78,7 +92,7 @@ int remove_share(const ShareOptions& options) {
   const auto status = status_at(socket);
   if (!status && !options.force) return give_up({status.error().code, status.error().text + "\nkinfs: or add --force"});
   const bool has_others = status && status->hosts.size() > 1;
-  const bool leaves = has_others && !options.force && !status->cluster.is_excused;
+  const bool leaves = has_others && !options.force && !status->cluster.is_excused && !status->cluster.is_shut_out;
   if (leaves && is_only_server(*status, status->node.id)) return give_up(refusal_for_server(*status));
   if (const auto agreed = options.yes ? Result<void>() : confirm_removal(has_others); !agreed)
     return give_up(agreed.error());

@@ -11,6 +11,8 @@ namespace kinfs::daemon {
 
 struct ShareOptions {
   std::string group;  // that is to write together; may be empty
+  std::string owner;  // the login that is to own a new share; may be empty
+  bool is_first_host = false;
   bool json = false;
   bool yes = false;    // do not ask
   bool force = false;  // remove it without a word to the other hosts

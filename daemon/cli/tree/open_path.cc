@@ -19,10 +19,10 @@ tl::unexpected<Error> failure_at(const char* verb, const std::string& path) {
   return fail(code, fmt::format("cannot {} {}: {}", verb, printable(path), std::strerror(error)));
 }
 
-Result<OpenPath> OpenPath::folder(const std::string& path) {
+Result<OpenPath> OpenPath::folder(const std::string& path, const std::string& shown) {
   const int fd = ::open(path.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC);
   if (fd < 0) return failure_at("open", path);
-  return OpenPath(fd, path);
+  return OpenPath(fd, shown.empty() ? path : shown);
 }
 
 Result<OpenPath> OpenPath::open(const std::string& name, int flags) const {

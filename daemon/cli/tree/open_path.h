@@ -16,8 +16,8 @@ namespace kinfs::daemon {
 /// An open file or folder, with its path for messages. Calls fail as failure_at() does.
 class OpenPath {
  public:
-  /// Follows symbolic links.
-  static Result<OpenPath> folder(const std::string& path);
+  /// Follows symbolic links. Unless `shown` is empty, that takes the place of `path` in messages.
+  static Result<OpenPath> folder(const std::string& path, const std::string& shown = "");
 
   int fd() const { return fd_.get(); }
   const std::string& path() const { return path_; }
