@@ -72,30 +72,6 @@ Bytes encode_unreadable(const Entry& entry) {
   return out.SerializeAsString();
 }
 
-Result<DirectoryAttributes> read_attributes(ByteView bytes) {
-  format::DirectoryAttributes in;
-  if (auto ok = parse(in, bytes, "a directory's row"); !ok) return pass(std::move(ok));
-  if (in.mode() > 07777) return corrupt("a directory's mode has more than permission bits");
-  DirectoryAttributes out{in.mode(),
-                          in.uid(),
-                          in.gid(),
-                          in.mtime_ns(),
-                          Hlc{in.mtime_set()},
-                          Hlc{in.mode_set()},
-                          Hlc{in.owner_set()},
-                          in.acl(),
-                          read_xattrs(in.xattrs()),
-                          in.atime_ns()};
-  out.local_rules.read(in);
-  out.earlier_modes.insert(in.earlier_modes().begin(), in.earlier_modes().end());
-  for (const auto& one : in.openings())
-    out.openings.push_back({read_event(one.event()), one.bits(), one.has_new_owner()});
-  if (in.has_uid_set()) out.uid_set = Hlc{in.uid_set()};
-  if (in.has_gid_set()) out.gid_set = Hlc{in.gid_set()};
-  out.own_host = NodeId{in.own_host()};
-  return out;
-}
-
 template <class Stored>
 void write_own_file(const std::optional<OwnFile>& own, Stored& out) {
   if (!own) return;
@@ -302,7 +278,29 @@ Bytes encode(const DirectoryAttributes& attributes) {
   return out.SerializeAsString();
 }
 
-Result<DirectoryAttributes> decode_attributes(ByteView bytes) { return read_attributes(bytes); }
+Result<DirectoryAttributes> decode_attributes(ByteView bytes) {
+  format::DirectoryAttributes in;
+  if (auto ok = parse(in, bytes, "a directory's row"); !ok) return pass(std::move(ok));
+  if (in.mode() > 07777) return corrupt("a directory's mode has more than permission bits");
+  DirectoryAttributes out{in.mode(),
+                          in.uid(),
+                          in.gid(),
+                          in.mtime_ns(),
+                          Hlc{in.mtime_set()},
+                          Hlc{in.mode_set()},
+                          Hlc{in.owner_set()},
+                          in.acl(),
+                          read_xattrs(in.xattrs()),
+                          in.atime_ns()};
+  out.local_rules.read(in);
+  out.earlier_modes.insert(in.earlier_modes().begin(), in.earlier_modes().end());
+  for (const auto& one : in.openings())
+    out.openings.push_back({read_event(one.event()), one.bits(), one.has_new_owner()});
+  if (in.has_uid_set()) out.uid_set = Hlc{in.uid_set()};
+  if (in.has_gid_set()) out.gid_set = Hlc{in.gid_set()};
+  out.own_host = NodeId{in.own_host()};
+  return out;
+}
 
 DirectoryAttributes merge_attributes(const Row& row) {
   // A field that was never set by hand has clock 0. The version's own clock and event then decide, so that all
@@ -318,7 +316,7 @@ DirectoryAttributes merge_attributes(const Row& row) {
   };
   for (const Version& v : row.versions) {
     if (v.tombstone) continue;
-    const auto a = read_attributes(v.value);
+    const auto a = decode_attributes(v.value);
     if (!a) continue;
     merge_xattrs(a->xattrs, &out.xattrs);
     if (take(atime, v.hlc, v)) out.atime_ns = a->atime_ns;

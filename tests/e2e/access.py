@@ -1,7 +1,7 @@
 """Tests who can read and write the files of a new share, for each way to make one and each kind of account."""
 import lab as e2e
 from hosts import SHARED
-from joining import DONE, REFUSED, USAGE
+from joining import ATTENTION, DONE, REFUSED, USAGE
 from lab import wait_until
 from people import People, give_accounts, run_as
 from terminal import Running
@@ -105,6 +105,15 @@ class Access(People):
         self.server.must("install", "-o", "10001", "-m", "600", "/etc/hostname", f"{SHARED}/diary")
         self.sync(self.laptop)
         self.does(self.laptop, "member", "cat diary")
+
+    def test_a_repeated_join_does_not_stop_for_its_own_directory_service(self):
+        self.laptop.must("sh", "-ec", "useradd local; sed -i 's/^passwd:.*/passwd: files ldap/' /etc/nsswitch.conf; "
+                                      f"mkdir -p {SHARED}; touch {SHARED}/busy")
+        self.init(self.server, "--mount", SHARED)
+        command = ("kinfs", "join", self.invite(self.server), "--mount", SHARED, "--roaming", "--import", "--yes")
+        with open(self.on(self.laptop, "busy"), "ab"):
+            self.says(self.laptop.run(*command), ATTENTION, "open for writing")
+        self.says(self.laptop.run(*command), DONE)
 
 
 if __name__ == "__main__":

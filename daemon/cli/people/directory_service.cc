@@ -43,7 +43,8 @@ bool has_directory_service() {
   return has_other;
 }
 
-Result<void> check_directory_service(const Register& known, const WhoIsWho& who, const fs::People& people) {
+Result<void> check_directory_service(const Register& known, const std::string& self, const fs::People& people) {
+  const WhoIsWho who(known, self);
   const auto refuse = [](const std::string& cause, const std::string& login, const std::string& more) {
     return fail(
         Errc::kRefused,
@@ -62,7 +63,7 @@ Result<void> check_directory_service(const Register& known, const WhoIsWho& who,
   }
   const auto logins = who.new_logins(people);
   for (const auto& [id, host] : known.hosts) {
-    if (!host.has_directory_service || logins.empty()) continue;
+    if (id == self || !host.has_directory_service || logins.empty()) continue;
     return refuse(
         fmt::format("{} may have {} from a directory service", printable(host.host), printable(logins.front())),
         logins.front(),

@@ -8,8 +8,8 @@ namespace kinfs::daemon {
 
 /// Whether this machine has people whose accounts are not in /etc/passwd. It waits for no server.
 bool has_directory_service();
-/// For a host that joins. Fails with kRefused, and names the options, if a login may be in a directory service on one
-/// side, and local on the other. It may wait for this machine's service.
-Result<void> check_directory_service(const Register& known, const WhoIsWho& who, const fs::People& people);
+/// For a host that joins, whose id is `self`. Fails with kRefused, and names the options, if a login may be in a
+/// directory service on one side, and local on the other. It may wait for this machine's service.
+Result<void> check_directory_service(const Register& known, const std::string& self, const fs::People& people);
 
 }  // namespace kinfs::daemon

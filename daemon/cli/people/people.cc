@@ -122,7 +122,7 @@ Result<std::optional<fs::People>> people_of_guest(Session& session, const std::s
   people.bound = known->bound;
   add_aliases_of_other_shares(who, people);
   if (auto added = add_aliases(options, who, status->node.name, people); !added) return pass(std::move(added));
-  if (auto good = check_directory_service(*known, who, people); !good) return pass(std::move(good));
+  if (auto good = check_directory_service(*known, status->node.id, people); !good) return pass(std::move(good));
   const bool asks = ::isatty(STDIN_FILENO) != 0 && ::isatty(STDERR_FILENO) != 0;
   (void)std::fflush(stdout);
   for (const auto& [here, there] : asks ? who.unclear(people) : std::map<std::string, std::string>()) {

@@ -176,18 +176,22 @@ int shut_out_of_share(const ShutOutOptions& options) {
   auto session = Session::open(socket);
   const auto before = session ? session->status() : tl::unexpected(session.error());
   if (!before) return give_up(before.error());
-  // Afterwards the hosts forget in which local folders it had files. But a theft must not wait for this count.
-  auto loss = options.is_theft ? "" : loss_words(socket, host);
+  const auto member = std::ranges::find_if(before->hosts, [&host](const Status::Host& one) {
+    return one.name == host || id_in_hex(id_of_host(one)) == host;
+  });
+  // Afterwards the hosts forget in which local folders it had files. But the count may take minutes, and a host that
+  // can do harm meanwhile must not get them.
+  const bool is_urgent = options.is_theft || (member != before->hosts.end() && member->is_up());
+  auto loss = is_urgent ? "" : loss_words(socket, host);
   const auto banned = session->change_member({host, options.is_theft ? kBan : kRemove, options.force, 1, ""});
   if (!banned) return give_up(banned.error());
   // An earlier host of that name may be shut out too.
-  const auto member = std::ranges::find(before->hosts, host, &Status::Host::name);
   const auto awaited = await_ban(*session, member != before->hosts.end() ? id_in_hex(id_of_host(*member)) : host);
   if (!awaited) return give_up(awaited.error());
   const auto& [status, stolen] = *awaited;
   const bool was_near = is_near_host(*before, host);
   const int code = report_ban(status, stolen, was_near);
-  if (options.is_theft) loss = loss_words(socket, stolen.name, /*is_gone=*/true);
+  if (is_urgent) loss = loss_words(socket, stolen.name, /*is_gone=*/true);
   if (!loss.empty()) complain(loss);
   if (status.cluster.by_invitation && is_only_server(*before, host)) {
     print_steps_to_new_server(*before);  // laptops own nothing, so no copies move until a new server joins

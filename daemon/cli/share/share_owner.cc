@@ -91,7 +91,7 @@ Result<void> close_new_share(const NewShare& share) {
   fs::DirectoryAttributes top;
   top.mode = S_IRWXU;
   top.mode_set = version.hlc;
-  // Otherwise it belongs to the owner of the mount point on each host, as if each host's user had been named.
+  // Without this clock, each host would show the owner of its own mount point.
   top.owner_set = version.hlc;
   if (owner) top.uid = ids->users().stored(owner->uid), top.gid = ids->groups().stored(owner->gid);
   version.value = fs::encode(top);
