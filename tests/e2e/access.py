@@ -23,6 +23,10 @@ WAYS = (
      {"owner": ALL, "member": READS, "reader": READS, "stranger": READS}),
     ("team", "kinfs share create team $D --group team; setfacl -m user:reader:rx $D",
      {"owner": ALL, "member": ALL, "reader": READS}),
+    ("user", "install -d -o owner $D; setpriv --reuid=owner --regid=owner --init-groups env -i HOME=/home/owner "
+     "PATH=/srv/bin:/usr/bin kinfs init --user --mount $D", {"owner": ALL}),
+    ("lab", "kinfs lab up --nodes 2 /srv/hosts; ln -s hosts/1 $D; chown owner: $D/",
+     {"owner": ALL, "member": READS, "reader": READS, "stranger": READS}),
 )
 
 

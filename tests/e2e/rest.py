@@ -5,6 +5,7 @@
 With --seconds 60 it measures the figures of kinfs-performance(7).
 """
 import errno
+import fcntl
 import glob
 import json
 import os
@@ -49,6 +50,14 @@ class Rest(LabTest):
     def test_idle_hosts_cost_little_and_miss_nothing(self) -> None:
         pids = {"near": processes(self.lab, 1), "roaming": processes(self.lab, 3)}
         gone = processes(self.lab, 2)[0]
+        # The leases of the laptop's earlier locks must lapse, or their renewals would wake it.
+        names = [f"locked{number}" for number in range(10)]
+        for name in names:
+            write(self.path(1, name), "")
+        self.lab.hold(dict.fromkeys(names, ""), self.folder)
+        for name in names:
+            with open(self.path(3, name), "r+b") as file:
+                fcntl.flock(file, fcntl.LOCK_EX)
         time.sleep(SETTLE_SECONDS)  # tidy: allow sleep, any question would wake the hosts
         before = {kind: costs(pids[kind]) for kind in pids}
         time.sleep(SECONDS)  # tidy: allow sleep, the time of the measurement

@@ -12,7 +12,7 @@ bool check_cases(const std::multiset<Case>& reached, std::uint64_t runs) {
     const char* words;
     std::uint64_t once_in;  // so many runs; about a tenth of the usual rate
   };
-  constexpr std::array<Floor, 14> kFloors{{
+  constexpr std::array<Floor, 15> kFloors{{
       {Case::kRotAtWork, "rotten blocks while programs work", 40},
       {Case::kNewDiskAtWork, "a new disk while programs work", 140},
       {Case::kNewDisk, "a new disk in the last phase", 30},
@@ -27,6 +27,7 @@ bool check_cases(const std::multiset<Case>& reached, std::uint64_t runs) {
       {Case::kPutAheadOnLaptop, "a put ahead on a laptop", 20},
       {Case::kPutAheadWithLease, "a put ahead under the write lease", 40},
       {Case::kSnapshotBesideWriter, "a snapshot beside a writer", 70},
+      {Case::kLocksOfOnlineLaptop, "locks of a laptop that stayed online", 1000},
   }};
   bool is_enough = true;
   for (const auto& [of, words, once_in] : kFloors) {

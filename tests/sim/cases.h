@@ -21,6 +21,7 @@ enum class Case : std::uint8_t {
   kPutAheadOnLaptop,
   kPutAheadWithLease,
   kSnapshotBesideWriter,
+  kLocksOfOnlineLaptop,
 };
 
 /// Prints how many of the `runs` have reached each case. Returns false if a case was too rare.

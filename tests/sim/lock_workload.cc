@@ -47,7 +47,6 @@ class LockRun {
   void check_grant(const Tenure& granted);
   Task<Unit> note_step(SimMount* mount, std::uint64_t handle);
   void check_steps();
-  bool had_majorities() const;
   void pass_time(std::int64_t least_ms, std::int64_t most_ms) {
     world_.run_until(world_.now_us() + 1000 * world_.between(least_ms, most_ms));
   }
@@ -138,7 +137,7 @@ Task<Unit> LockRun::count(SimMount* mount, std::uint64_t handle, std::size_t rec
   if (!bytes || mount->client().is_dead()) co_return Unit{};
   bytes->resize(kCounterBytes);
   const auto value = read_be64(*bytes);
-  if (had_majorities()) {
+  if (had_majorities(world_, mounts_)) {
     ++result_.lines;
     if (value != counted_[record]) world_.complaints.insert(fmt::format("counter {} has lost an increment", record));
   }
@@ -166,7 +165,7 @@ Task<Unit> LockRun::note_step(SimMount* mount, std::uint64_t handle) {
 }
 
 void LockRun::check_steps() {
-  const bool was_whole = had_majorities();
+  const bool was_whole = had_majorities(world_, mounts_);
   pass_time(70'000, 70'000);  // for a comparison
   auto& reader = *mounts_.emplace_back(std::make_unique<SimMount>(
       world_, 0, [](const RowKey&, const Row&) {}, mounts_.size()));
@@ -186,7 +185,7 @@ void LockRun::check_grant(const Tenure& granted) {
   for (auto& other : tenures_) {
     if (!other.range.excludes(granted.range)) continue;
     // After a cut, two programs of one mount may have opened two siblings.
-    if (other.mount == granted.mount && other.node != granted.node && !had_majorities()) continue;
+    if (other.mount == granted.mount && other.node != granted.node && !had_majorities(world_, mounts_)) continue;
     if (other.holds && (other.mount == granted.mount || (other.is_sure() && granted.is_sure()))) {
       world_.trace(fmt::format("VIOLATION: locks on the nodes {} and {}, asked for at {} and {} us", granted.node,
                                other.node, granted.asked_us, other.asked_us));
@@ -200,15 +199,6 @@ void LockRun::check_grant(const Tenure& granted) {
     if (passes && ++other.passes > kMostPasses)
       world_.complaints.insert(other.mount->client().host() + " is starved of a lock");
   }
-}
-
-bool LockRun::had_majorities() const {
-  const auto counters = world_.counters();
-  return counters.degraded_reads + counters.degraded_puts == 0 && std::ranges::all_of(mounts_, [](const auto& mount) {
-           const auto& client = mount->client();
-           const auto doubts = client.unsure_locks() + (client.roams() ? 0 : client.unsure_puts());
-           return client.offline_until_us() < 0 && (client.is_dead() || doubts == 0);
-         });
 }
 
 /// A daemon dies, and in half of the cases a mount too. That mount has no put under way, so the counters stay exact.
@@ -288,7 +278,7 @@ RunResult LockRun::run() {
   }
   if (!world_.run_until([this] { return programs_ == 0; }, 120'000'000))
     world_.complaints.insert("a program waits for a lock for ever");
-  if (faults_ == LockFaults::kNone && (!had_majorities() || result_.lines == 0)) {
+  if (faults_ == LockFaults::kNone && (!had_majorities(world_, mounts_) || result_.lines == 0)) {
     world_.complaints.insert("no majority was found, although nothing has failed");
   }
   if (world_.may_roam()) check_steps();

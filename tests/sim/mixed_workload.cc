@@ -337,6 +337,13 @@ void MixedRun::judge_rivals(const Texts& files) {
       if (is_in(own, line) != (builder == host)) world_.complaints.insert(line + " is not on its own host alone");
     }
   }
+  // A host that reboots may keep the changes of a lock's holder to itself for longer than a lease.
+  const auto is_dead = [](const auto& mount) { return mount->client().is_dead(); };
+  if (mix_[Mix::kLocks] && had_majorities(world_, mounts_) && std::ranges::none_of(mounts_, is_dead)) {
+    if (mix_[Mix::kRoaming]) world_.reached.insert(Case::kLocksOfOnlineLaptop);
+    if (std::ranges::any_of(files, [](const auto& file) { return file.first.starts_with("/tally.+"); }))
+      world_.complaints.insert("a file that is written under a lock has a sibling");
+  }
   for (const auto& line : promised.locked_away) {
     if (is_in(must(read_files(world_, *current_[0], Programs::kStranger)), line))
       world_.complaints.insert("another user reads " + line);

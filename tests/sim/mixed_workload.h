@@ -5,7 +5,7 @@
 //  - another user reads no line in the history that was never open to that user, or whose folder is closed now;
 //  - another user reads no line behind a closed mode, whatever a host that has not seen the closing does to the mode;
 //  - two hosts with a majority, or laptops that reach such hosts, never hold one lock; a line written under the lock
-//    is overwritten by no other;
+//    is overwritten by no other, and its file gets no sibling unless a host was offline;
 //  - a log lies beside the version of its database on which it was begun;
 //  - a line in a local folder is on its own host, and reaches no other;
 //  - a removed folder comes back only on the hosts that have local files in it (project.h);

@@ -302,4 +302,13 @@ Task<Result<std::vector<fs::Listed>>> SimMount::list(std::uint64_t directory) {
   co_return all;
 }
 
+bool had_majorities(World& world, const std::vector<std::unique_ptr<SimMount>>& mounts) {
+  const auto counters = world.counters();
+  return counters.degraded_reads + counters.degraded_puts == 0 && std::ranges::all_of(mounts, [](const auto& mount) {
+           const auto& client = mount->client();
+           const auto doubts = client.unsure_locks() + (client.roams() ? 0 : client.unsure_puts());
+           return client.offline_until_us() < 0 && (client.is_dead() || doubts == 0);
+         });
+}
+
 }  // namespace kinfs::sim

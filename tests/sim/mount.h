@@ -5,6 +5,7 @@
 
 #include <cstdint>
 #include <functional>
+#include <memory>
 #include <string>
 #include <utility>
 #include <vector>
@@ -173,5 +174,8 @@ class SimMount {
   MountEnv env_;
   fs::Filesystem files_;
 };
+
+/// Whether all calls so far have reached a majority, and no laptop has been offline for a lock.
+bool had_majorities(World& world, const std::vector<std::unique_ptr<SimMount>>& mounts);
 
 }  // namespace kinfs::sim
