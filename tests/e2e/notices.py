@@ -128,6 +128,7 @@ class SilentMounts(OnADesktop):
         self.log_out()
         for host in (1, 2):  # else the mount goes on through the other daemon
             self.lab.lab("kill", host, "--daemon")
+        wait_until(lambda: not os.path.exists(self.lab.at(1)), 60, "the kernel has forgotten the top's attributes")
         self.log_in(stderr=self.enterContext(open(self.home + "/said", "wb")))
         complaint = f"no notices for {self.lab.at(1)} until it answers".encode()
         wait_until(lambda: complaint in read(self.home + "/said"), 40, lambda: read(self.home + "/said"))

@@ -1,6 +1,9 @@
 #include "daemon/cli/desktop/troubles.h"
 
 #include <fmt/format.h>
+#include <unistd.h>
+
+#include <cerrno>
 
 #include "daemon/base/status_json.h"
 #include "daemon/cli/common/conflict_search.h"
@@ -72,6 +75,11 @@ Result<Status> quiet_status(const std::string& mount) {
   return call_mount_at(mount, request).and_then([](const settle::Answer& answer) {
     return status_from(Json::parse(answer.text(), nullptr, /*allow_exceptions=*/false));
   });
+}
+
+/// A mount that does not answer cannot tell, and counts as open.
+bool is_unreadable_mount(const std::string& mount) {
+  return ::access(mount.c_str(), R_OK) != 0 && (errno == EACCES || errno == ENOENT);
 }
 
 }  // namespace
@@ -149,7 +157,7 @@ Troubles TroubleFinder::look() {
   Troubles out;
   std::set<std::string> devices;
   for (const auto& mount : fs::mount_table()) {
-    if (is_kinfs(mount) && !devices.contains(mount.device) && ::access(mount.directory.c_str(), R_OK) == 0) {
+    if (is_kinfs(mount) && !devices.contains(mount.device) && !is_unreadable_mount(mount.directory)) {
       devices.insert(mount.device);
       look_at(mount.directory, socket_of_mount(mount.directory, ""), out);
     }
