@@ -8,6 +8,7 @@
 
 #include "daemon/host/host.h"
 #include "daemon/host/name_feed.h"
+#include "daemon/host/past/history.h"
 #include "fs/format/keys.h"
 #include "sim/crowding.h"
 #include "sim/decay.h"
@@ -295,15 +296,18 @@ void MixedRun::judge_lines(RunResult* result) {
   const auto files = must(read_files(world_, mount, 0)), history = must(read_history(world_, mount, 0, {"versions"}));
   if (!world_.complaints.empty()) return;
   result->lines = promised.confirmed.size();
-  // A laptop alone has the versions that it saves and replaces while away, and its history gives way to a shortage.
-  const auto is_of_short_laptop = [this](const Bytes& line) {
+  // Only its own host has a version that is saved and replaced during a cut, and its history gives way to a shortage.
+  const auto is_of_short_host = [this](const Bytes& line) {
     return crowding_ && std::ranges::any_of(members_of(world_), [&](std::size_t host) {
-             return world_.roams(host) && world_.node(host).room().is_short &&
-                    Settings::is_set_on(world_.member(host).name, line);
+             const auto& past = world_.daemon_of(host).history();
+             const bool is_short = world_.roams(host)
+                                       ? world_.node(host).room().is_short
+                                       : mix_[Mix::kCuts] && past.is_disk_short() && past.state().is_shortened;
+             return is_short && Settings::is_set_on(world_.member(host).name, line);
            });
   };
   for (const auto& line : promised.confirmed) {
-    if (!is_in(files, line) && !is_in(history, line) && !is_of_short_laptop(line))
+    if (!is_in(files, line) && !is_in(history, line) && !is_of_short_host(line))
       world_.complaints.insert(line + " was confirmed, and is neither in a file nor in the history");
   }
   for (const auto& line : promised.edited) {
