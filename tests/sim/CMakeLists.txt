@@ -194,6 +194,7 @@ random_runs(projects --all SEEDS 600001..600010 MORE_SEEDS 600011..600060 SEARCH
 random_runs(own_files --all MORE_SEEDS 600101..600140 SEARCH 600101..600300 BUGS mix-own-files leave-own-files)
 random_runs(office --all MORE_SEEDS 629001..629080 SEARCH 629001..629400
             MORE_BUGS forget-choices forget-programs lose-unread take-own-files)
+random_runs(online_locks --all SEARCH 732301..732700 MORE_BUGS lock-unread)
 random_runs(snapshots --all SEARCH 740001..740200 BUGS skip-pause MORE_BUGS snapshot-live-rows)
 random_runs(imports --imports SEEDS 1..30 MORE_SEEDS 31..60 SEARCH 1..100 BUGS import-over empty-local-copies)
 random_runs(links --links SEEDS 1..100 MORE_SEEDS 101..200 SEARCH 1..2000

@@ -27,7 +27,7 @@ bool check_cases(const std::multiset<Case>& reached, std::uint64_t runs) {
       {Case::kPutAheadOnLaptop, "a put ahead on a laptop", 20},
       {Case::kPutAheadWithLease, "a put ahead under the write lease", 40},
       {Case::kSnapshotBesideWriter, "a snapshot beside a writer", 70},
-      {Case::kLocksOfOnlineLaptop, "locks of a laptop that stayed online", 1000},
+      {Case::kLocksOfOnlineLaptop, "locks of a laptop that stayed online", 500},
   }};
   bool is_enough = true;
   for (const auto& [of, words, once_in] : kFloors) {
