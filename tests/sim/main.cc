@@ -336,7 +336,7 @@ int check_floors(const RunOptions& options, const Totals& totals) {
   return thin ? 1 : 0;
 }
 
-// `find`: stop at the first seed that finds something, and succeed then.
+// `find`: stop at the first seed that fails with the planted bug and passes without it, and succeed then.
 int run_many(std::uint64_t first, std::uint64_t last, const RunOptions& options, bool find, unsigned threads) {
   std::atomic<std::uint64_t> next{first};
   std::atomic<bool> stop{false};
@@ -351,9 +351,11 @@ int run_many(std::uint64_t first, std::uint64_t last, const RunOptions& options,
         auto one = options;
         one.seed = seed;
         const auto result = run(one);
+        one.bug = PlantedBug::kNone;
+        const bool counts = !result.violations.empty() && (!find || run(one).violations.empty());
         const std::lock_guard lock(mutex);
         totals.add(result);
-        if (result.violations.empty()) continue;
+        if (!counts) continue;
         failed.emplace(seed, result.violations);
         if (find || failed.size() >= 20) stop = true;
       }
