@@ -299,10 +299,11 @@ void MixedRun::judge_lines(RunResult* result) {
   // Only its own host has a version that is saved and replaced during a cut, and its history gives way to a shortage.
   const auto is_of_short_host = [this](const Bytes& line) {
     return crowding_ && std::ranges::any_of(members_of(world_), [&](std::size_t host) {
-             const auto& past = world_.daemon_of(host).history();
-             const bool is_short = world_.roams(host)
-                                       ? world_.node(host).room().is_short
-                                       : mix_[Mix::kCuts] && past.is_disk_short() && past.state().is_shortened;
+             const auto disk = world_.usage(host);
+             const bool has_given_way = disk.free_bytes < daemon::free_margin(disk.total_bytes) &&
+                                        world_.daemon_of(host).history().state().is_shortened;
+             const bool is_short =
+                 world_.roams(host) ? world_.node(host).room().is_short : mix_[Mix::kCuts] && has_given_way;
              return is_short && Settings::is_set_on(world_.member(host).name, line);
            });
   };
