@@ -85,14 +85,15 @@ class Access(People):
         self.server.must("sh", "-ec", "groupadd few; usermod -aG few owner")
         self.server.must("kinfs", "share", "create", "team", "/srv/team", "--group", "team")
         self.does_in("team", "owner", """umask 022; top=$PWD; cd; mkdir -p tree/below ours
-            for name in letter stick diary copy tree/below/file ours/file; do echo text > $name; done
-            chmod 777 stick; chmod 600 diary; chgrp few ours; chmod 2770 ours
-            mv letter stick diary tree ours $top; cp -p copy $top; cd $top; touch tree/below/new""")
+            for name in letter stick diary copy listed tree/below/file ours/file; do echo text > $name; done
+            chmod 777 stick; chmod 600 diary; chgrp few ours; chmod 2770 ours; setfacl -m user:reader:r listed
+            mv letter stick diary listed tree ours $top; cp -p copy $top; cd $top; touch tree/below/new""")
 
         def rights():
             return self.does_in("team", "owner", "stat -c '%n %a %G' * tree/below tree/below/*").splitlines()
-        wanted = ["copy 664 team", "diary 600 owner", "letter 664 team", "ours 2770 few", "stick 775 team",
-                  "tree 2775 team", "tree/below 2775 team", "tree/below/file 664 team", "tree/below/new 664 team"]
+        wanted = ["copy 664 team", "diary 600 owner", "letter 664 team", "listed 644 owner", "ours 2770 few",
+                  "stick 775 team", "tree 2775 team", "tree/below 2775 team", "tree/below/file 664 team",
+                  "tree/below/new 664 team"]
         self.assertEqual(rights(), wanted)
         self.does_in("team", "member", "for name in letter stick tree/below/*; do echo more >> $name; done")
         self.does_in("team", "owner", "chmod 644 letter; chgrp few letter; sed -i s/text/saved/ letter")

@@ -179,8 +179,8 @@ int shut_out_of_share(const ShutOutOptions& options) {
   const auto member = std::ranges::find_if(before->hosts, [&host](const Status::Host& one) {
     return one.name == host || id_in_hex(id_of_host(one)) == host;
   });
-  // Afterwards the hosts forget in which local folders it had files. But the count may take minutes, and a host that
-  // can do harm meanwhile must not get them.
+  // Afterwards the hosts forget in which local folders it had files. But the count may take minutes, so a host that
+  // could do harm meanwhile is banned first.
   const bool is_urgent = options.is_theft || (member != before->hosts.end() && member->is_up());
   auto loss = is_urgent ? "" : loss_words(socket, host);
   const auto banned = session->change_member({host, options.is_theft ? kBan : kRemove, options.force, 1, ""});
